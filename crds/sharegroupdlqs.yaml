@@ -1583,7 +1583,7 @@ spec:
                           type: array
                           x-kubernetes-list-type: atomic
                         problem:
-                          description: The subtype or type of the problem, such as TooLarge or NewerRecordSameKey.
+                          description: The type of the problem, such as TooLarge or NewerRecordSameKey.
                           maxLength: 64
                           minLength: 1
                           type: string

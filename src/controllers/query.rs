@@ -96,7 +96,6 @@ impl Reconciler for QueryController {
 
     const MAX_RECONCILES: u16 = 0;
     const IGNORES_STATUS: bool = false;
-    const IS_OPTIONAL: bool = true;
 
     async fn reconcile(&self, query: &Query) -> Result<Action, ReconcileError> {
         let stored = self.api(query).get(&query.name_any()).await?;

@@ -46,8 +46,6 @@ pub trait Reconciler: Send + Sync + 'static {
     const MAX_RECONCILES: u16;
     /// Whether only changes to the spec and the annotations trigger a reconcile.
     const IGNORES_STATUS: bool;
-    /// Whether an upgrade may install the kind after the operator.
-    const IS_OPTIONAL: bool = false;
 
     fn reconcile(
         &self,

@@ -123,7 +123,7 @@ async fn messages_that_a_script_resent_count_once_and_can_be_skipped() {
         .preview
         .expect("a preview");
     assert_eq!(
-        ["Republished", "PredatesQueue"].map(|subtype| problem(&needed, subtype).messages),
+        ["Republished", "PredatesQueue"].map(|name| problem(&needed, name).messages),
         [82, 132]
     );
     let expected = (107..214)

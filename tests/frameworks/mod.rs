@@ -51,7 +51,7 @@ async fn run_query<Q: Question + DeserializeOwned>(
     pager.answer.expect("the query has a result")
 }
 
-/// Returns the problem with this type or subtype.
+/// Returns the problem with this name.
 #[track_caller]
 fn problem<'p>(preview: &'p Preview, name: &str) -> &'p Problem {
     let found = preview

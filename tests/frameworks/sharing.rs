@@ -38,7 +38,7 @@ async fn each_message_goes_to_the_topic_that_it_names() {
     scenario.until_open(3).await;
     assert_blockers(
         &scenario.preview("forged", json!({})).await,
-        &["UnknownSource"],
+        &["UndeclaredSource"],
     );
 
     let mut assumed = by_topic();

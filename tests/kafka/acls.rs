@@ -10,7 +10,7 @@ use crate::support::{
     Kafka, KafkaOptions, Operator, Scenario, accept, message, reason, reject, until,
 };
 use kube::api::{Patch, PatchParams};
-use redrive::api::{DLQReplayStatus, ProblemType, ShareGroupDLQ, conditions};
+use redrive::api::{DLQReplayStatus, ProblemKind, ShareGroupDLQ, conditions};
 use redrive::kafka::admin::Admin;
 use redrive::kafka::share_groups::Member;
 use serde_json::{Value, json};
@@ -214,7 +214,7 @@ async fn hidden_broker_configs_only_warn() {
     assert!(
         problems
             .iter()
-            .any(|problem| problem.type_.to_string() == "NotFenceable"),
+            .any(|problem| problem.is(ProblemKind::FencingUnverified)),
         "{problems:?}"
     );
 }
@@ -678,7 +678,7 @@ async fn brokers_without_write_acl_are_reported() {
     let lost = preview
         .problems
         .iter()
-        .find(|problem| problem.type_ == ProblemType::DeadLettersWouldBeLost);
+        .find(|problem| problem.is(ProblemKind::DeadLettersWouldBeLost));
     assert!(
         lost.is_some_and(|lost| lost.blocking
             && lost

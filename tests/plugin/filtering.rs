@@ -3,7 +3,7 @@
 use super::manual::code_blocks;
 use super::user::{User, assert_contains};
 use crate::support::{Scenario, accept, base64, message};
-use redrive::api::ProblemType;
+use redrive::api::ProblemKind;
 use serde_json::{Value, json};
 
 fn order(currency: &str, iban: Value) -> Value {
@@ -166,7 +166,7 @@ async fn embedded_payload_is_filtered_and_its_missing_headers_are_reported() {
     let warning = preview
         .problems
         .iter()
-        .find(|problem| problem.type_ == ProblemType::HeadersLost)
+        .find(|problem| problem.is(ProblemKind::HeadersLost))
         .expect("a warning");
     assert_eq!((preview.messages, warning.messages), (2, 1));
     assert_contains(&warning.message, &["CloudEvents attributes"]);

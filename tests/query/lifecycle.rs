@@ -2,7 +2,7 @@
 
 use super::*;
 use crate::support::apply::{ACCEPTED, Objects};
-use crate::support::{Cluster, Kafka, Operator, until};
+use crate::support::{Cluster, until};
 use futures::future::join_all;
 use kube::api::{Patch, PatchParams};
 
@@ -207,87 +207,4 @@ async fn fourth_query_waits_and_results_expire_after_a_minute() {
     api.get(&names[3])
         .await
         .expect("a newer query still exists");
-}
-
-const RBAC_WITHOUT_QUERIES: &str = "
-{apiVersion: v1, kind: ServiceAccount, metadata: {name: old}}
----
-{apiVersion: rbac.authorization.k8s.io/v1, kind: Role, metadata: {name: old}, rules: [{apiGroups: \
-                                    ['*'], verbs: ['*'],
-  resources: [sharegroupdlqs, sharegroupdlqs/status, dlqreplays, dlqreplays/status, leases, \
-                                    events]}]}
----
-{apiVersion: rbac.authorization.k8s.io/v1, kind: RoleBinding, metadata: {name: old},
-  roleRef: {apiGroup: rbac.authorization.k8s.io, kind: Role, name: old}, subjects: [{kind: \
-                                    ServiceAccount, name: old}]}
-";
-
-#[tokio::test]
-async fn operator_runs_without_query_crd_or_rbac_and_picks_them_up() {
-    let cluster = Cluster::with_crds().await;
-    let name = "query-upgrade";
-    cluster.create_namespace(name).await;
-    cluster
-        .kubectl(&["delete", "crd", "dlqqueries.redrive.dev"])
-        .await
-        .expect("the CRD is deleted");
-    let apply = async |yaml: &str| {
-        cluster
-            .kubectl_with_stdin(&["-n", name, "apply", "--server-side", "-f", "-"], yaml)
-            .await
-            .expect("kubectl applies it")
-    };
-    let wait_for = async |object: &str, condition: &str| {
-        let condition = format!("--for=condition={condition}");
-        cluster
-            .kubectl(&["-n", name, "wait", object, &condition, "--timeout=120s"])
-            .await
-            .expect(object)
-    };
-    let object = |kind: &str, spec: Value| {
-        json!({"apiVersion": "redrive.dev/v1alpha1", "kind": kind, "metadata": {"name": "orders"}, "spec": spec})
-            .to_string()
-    };
-    apply(RBAC_WITHOUT_QUERIES).await;
-    let operator = Operator::start_as(&cluster, name, "old", &[]).await;
-    let kafka = json!({"bootstrapServers": Kafka::shared().await.proxied()});
-    apply(&object(
-        "ShareGroupDLQ",
-        json!({"kafka": kafka, "groupId": name, "topic": {"create": "Always"}}),
-    ))
-    .await;
-    wait_for("sharegroupdlq/orders", "Ready").await;
-
-    apply(&RBAC_WITHOUT_QUERIES.replace("leases", "leases, dlqqueries, dlqqueries/status")).await;
-    apply(&object("DLQReplay", json!({"dlqRef": {"name": "orders"}}))).await;
-    wait_for("dlqreplay/orders", "Previewed").await;
-
-    apply(&redrive::api::crds_yaml().expect("the CRDs serialize")).await;
-    wait_for("crd/dlqqueries.redrive.dev", "Established").await;
-    apply(&include_str!("../../manifests/examples/query.yaml").replace("namespace: shop", ""))
-        .await;
-    wait_for("dlqquery/orders-causes", "Succeeded").await;
-    let read = [
-        "-n",
-        name,
-        "get",
-        "dlqquery",
-        "orders-causes",
-        "-o",
-        "jsonpath={.status.answer}",
-    ];
-    assert!(
-        cluster
-            .kubectl(&read)
-            .await
-            .expect("the result is readable")
-            .starts_with(r#"{"messages":0,"#)
-    );
-    assert_eq!(
-        operator
-            .log()
-            .matches("cannot list the kind DLQQuery")
-            .count(),
-        1
-    );
 }

@@ -4,7 +4,7 @@ use super::helpers::{replay_spec, sent_count};
 use crate::support::{
     Kafka, KafkaOptions, Scenario, accept, base64, dead_letter_headers, message, reject, until,
 };
-use redrive::api::ProblemType;
+use redrive::api::ProblemKind;
 use serde_json::{Value, json};
 
 #[tokio::test]
@@ -158,7 +158,7 @@ async fn missing_write_acl_blocks_replay() {
         .unwrap_or_default();
     let problem = problems
         .iter()
-        .find(|problem| problem.type_ == ProblemType::NotAuthorized)
+        .find(|problem| problem.is(ProblemKind::NotAuthorized))
         .expect("NotAuthorized");
     assert_eq!((problem.blocking, problem.messages), (true, 3));
     assert!(

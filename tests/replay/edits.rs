@@ -48,7 +48,7 @@ async fn token_and_remainder_do_not_inherit_an_edit() {
     let (reason, status) = scenario.until_finished("unedited").await;
     let problem = &status.preview.expect("a preview").problems[0];
     assert_eq!(
-        (reason.as_str(), problem.name().as_str(), problem.messages),
+        (reason.as_str(), problem.name(), problem.messages),
         ("Blocked", "EditMismatch", 2)
     );
 

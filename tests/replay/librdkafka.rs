@@ -3,7 +3,7 @@
 
 use super::helpers::replay_spec;
 use crate::support::{LibrdkafkaConsumer, Scenario, ScenarioOptions, message, until};
-use redrive::api::{Preview, ProblemType};
+use redrive::api::{Preview, ProblemKind};
 use redrive::kafka::admin::Admin;
 use serde_json::{Value, json};
 use std::time::Duration;
@@ -56,7 +56,7 @@ fn stall_warning(preview: &Preview) -> Option<&str> {
     let problem = preview
         .problems
         .iter()
-        .find(|problem| problem.type_ == ProblemType::ConsumerMayStall)?;
+        .find(|problem| problem.is(ProblemKind::ConsumerMayStall))?;
     Some(&problem.message)
 }
 

@@ -8,7 +8,7 @@ use crate::support::{
     reject, until,
 };
 use redrive::api::dlq_query::{GroupsQuestion, MessagesQuestion, SentQuestion};
-use redrive::api::{DLQReplayStatus, ProblemType, SourceStatus};
+use redrive::api::{DLQReplayStatus, ProblemKind, SourceStatus};
 use serde_json::{Value, json};
 
 /// Returns the values that a replay sent to the source topic, in the order of the log.
@@ -473,7 +473,7 @@ async fn superseded_messages_are_skipped_on_request() {
             .preview
             .iter()
             .flat_map(|preview| &preview.problems)
-            .any(|problem| problem.type_ == ProblemType::Superseded)
+            .any(|problem| problem.is(ProblemKind::Superseded))
     );
     run(
         &scenario,

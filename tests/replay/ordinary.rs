@@ -6,15 +6,12 @@ mod records;
 mod selections;
 
 use crate::support::{Scenario, message};
-use redrive::api::{DLQReplayStatus, Preview, Problem, ProblemType};
+use redrive::api::{DLQReplayStatus, Preview, Problem, ProblemKind};
 use serde_json::{Value, json};
 
-fn problem(preview: &Preview, type_: ProblemType) -> &Problem {
-    let problem = preview
-        .problems
-        .iter()
-        .find(|problem| problem.type_ == type_);
-    problem.unwrap_or_else(|| panic!("no {type_} problem: {}", preview.summary))
+fn problem(preview: &Preview, kind: ProblemKind) -> &Problem {
+    let problem = preview.problems.iter().find(|problem| problem.is(kind));
+    problem.unwrap_or_else(|| panic!("no {kind:?} problem: {}", preview.summary))
 }
 
 fn is_blocked(preview: &Preview) -> bool {

@@ -7,7 +7,7 @@ use crate::support::{
 use k8s_openapi::api::core::v1::Secret;
 use kube::Api;
 use kube::api::{Patch, PatchParams};
-use redrive::api::{Preview, ProblemType};
+use redrive::api::{Preview, ProblemKind};
 use serde_json::{Value, json};
 
 async fn kafka_state(scenario: &Scenario) -> Value {
@@ -17,11 +17,8 @@ async fn kafka_state(scenario: &Scenario) -> Value {
         .await
 }
 
-fn has_problem(preview: &Preview, type_: ProblemType) -> bool {
-    preview
-        .problems
-        .iter()
-        .any(|problem| problem.type_ == type_)
+fn has_problem(preview: &Preview, kind: ProblemKind) -> bool {
+    preview.problems.iter().any(|problem| problem.is(kind))
 }
 
 #[tokio::test]
@@ -35,7 +32,7 @@ async fn reports_problems_without_changing_kafka() {
     let preview = scenario.until_previewed("idle").await;
     assert_eq!((preview.messages, preview.entries), (12, 12));
     assert!(
-        has_problem(&preview, ProblemType::NoLiveConsumers),
+        has_problem(&preview, ProblemKind::NoLiveConsumers),
         "{:?}",
         preview.problems
     );
@@ -73,7 +70,7 @@ async fn reports_problems_without_changing_kafka() {
         .await;
     let preview = scenario.until_previewed("nowhere").await;
     assert!(
-        has_problem(&preview, ProblemType::TargetMissing),
+        has_problem(&preview, ProblemKind::TargetMissing),
         "{:?}",
         preview.problems
     );
@@ -114,8 +111,8 @@ async fn reports_problems_without_changing_kafka() {
         Some("preview-report/again")
     );
     assert!(
-        has_problem(&preview, ProblemType::AlreadyReplayed)
-            && !has_problem(&preview, ProblemType::NoLiveConsumers)
+        has_problem(&preview, ProblemKind::AlreadyReplayed)
+            && !has_problem(&preview, ProblemKind::NoLiveConsumers)
     );
     assert_eq!(
         preview
@@ -262,14 +259,14 @@ async fn reports_target_problems_and_duplicate_dead_letters() {
         .await;
     let preview = scenario.until_previewed("unread").await;
     assert!(
-        has_problem(&preview, ProblemType::NoSettlingGroup),
+        has_problem(&preview, ProblemKind::NoSettlingGroup),
         "{:?}",
         preview.problems
     );
     let mismatch = preview
         .problems
         .iter()
-        .find(|problem| problem.type_ == ProblemType::PartitionsDiffer);
+        .find(|problem| problem.is(ProblemKind::PartitionsDiffer));
     assert_eq!(
         mismatch.map(|problem| (problem.messages, problem.blocking)),
         Some((3, false)),
@@ -284,12 +281,12 @@ async fn reports_target_problems_and_duplicate_dead_letters() {
         .await;
     let preview = scenario.until_previewed("latest").await;
     assert!(
-        has_problem(&preview, ProblemType::GroupNotInitialised),
+        has_problem(&preview, ProblemKind::GroupNotInitialized),
         "{:?}",
         preview.problems
     );
     assert!(
-        !has_problem(&preview, ProblemType::NoSettlingGroup),
+        !has_problem(&preview, ProblemKind::NoSettlingGroup),
         "{:?}",
         preview.problems
     );
@@ -317,7 +314,7 @@ async fn reports_target_problems_and_duplicate_dead_letters() {
     let preview = scenario.until_previewed("duplicates").await;
     assert_eq!((preview.messages, preview.entries), (6, 7));
     assert!(
-        has_problem(&preview, ProblemType::DuplicateEntries),
+        has_problem(&preview, ProblemKind::DuplicateEntries),
         "{:?}",
         preview.problems
     );
@@ -341,7 +338,7 @@ async fn disabled_partition_verification_blocks() {
     assert!(
         status
             .preview
-            .is_some_and(|preview| has_problem(&preview, ProblemType::NotFenceable))
+            .is_some_and(|preview| has_problem(&preview, ProblemKind::NotFenceable))
     );
     assert!(
         scenario

@@ -1,7 +1,7 @@
 //! A replay sends the original record byte for byte, and only for its own group's dead letters.
 
 use crate::support::{ConsumedRecord, Scenario, accept, message, until};
-use redrive::api::ProblemType;
+use redrive::api::ProblemKind;
 use serde_json::{Value, json};
 
 /// Returns the record without its offset and the headers that Redrive adds.
@@ -116,7 +116,7 @@ async fn unavailable_payload_blocks_until_excluded() {
     let problem = preview
         .problems
         .iter()
-        .find(|problem| problem.type_ == ProblemType::PayloadUnavailable);
+        .find(|problem| problem.is(ProblemKind::PayloadUnavailable));
     assert_eq!(
         problem.map(|problem| problem.messages),
         Some(2),

@@ -3,7 +3,7 @@
 use crate::support::{
     LONG_JOB_TIMEOUT, Scenario, accept, base64, forged_dead_letter, message, reason, reject, until,
 };
-use redrive::api::{Preview, ProblemType};
+use redrive::api::{Preview, ProblemKind};
 use serde_json::{Value, json};
 use std::collections::BTreeSet;
 
@@ -310,7 +310,7 @@ async fn token_stays_valid_after_a_blocking_problem_is_fixed() {
     assert!(
         plan.problems
             .iter()
-            .any(|problem| problem.type_ == ProblemType::TargetMissing),
+            .any(|problem| problem.is(ProblemKind::TargetMissing)),
         "{:?}",
         plan.problems
     );
@@ -370,7 +370,7 @@ async fn changing_allow_other_readers_refreshes_the_preview() {
         preview
             .problems
             .iter()
-            .any(|problem| problem.type_ == ProblemType::OtherReaders)
+            .any(|problem| problem.is(ProblemKind::OtherReaders))
     };
     scenario.create_replay("plan", json!({})).await;
     scenario

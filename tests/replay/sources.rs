@@ -6,16 +6,13 @@ use crate::support::{
     ConsumedRecord, Operator, Scenario, accept, base64, forged_dead_letter, message, reject, until,
 };
 use redrive::api::dlq_query::{Message, MessageState, MessagesQuestion};
-use redrive::api::{Preview, Problem, ProblemType, SourceStatus};
+use redrive::api::{Preview, Problem, ProblemKind, SourceStatus};
 use serde_json::{Value, json};
 
-fn problem(preview: &Preview, type_: ProblemType) -> Problem {
-    let problem = preview
-        .problems
-        .iter()
-        .find(|problem| problem.type_ == type_);
+fn problem(preview: &Preview, kind: ProblemKind) -> Problem {
+    let problem = preview.problems.iter().find(|problem| problem.is(kind));
     problem
-        .unwrap_or_else(|| panic!("no {type_} among {:?}", preview.problems))
+        .unwrap_or_else(|| panic!("no {kind:?} among {:?}", preview.problems))
         .clone()
 }
 
@@ -106,7 +103,7 @@ async fn offsets_past_the_end_of_a_recreated_source_block() {
     let (reason, status) = scenario.until_finished("try").await;
     assert_eq!(reason, "Blocked", "{}", message(&status));
     let preview = status.preview.expect("a preview");
-    let recreated = problem(&preview, ProblemType::SourceRecreated);
+    let recreated = problem(&preview, ProblemKind::SourceRecreated);
     assert_eq!((recreated.messages, recreated.blocking), (6, true));
     assert!(
         recreated
@@ -153,7 +150,7 @@ async fn ledger_reveals_a_source_recreated_and_refilled() {
     let (reason, status) = scenario.until_finished("rest").await;
     assert_eq!(reason, "Blocked", "{}", message(&status));
     let preview = status.preview.expect("a preview");
-    assert_eq!(problem(&preview, ProblemType::SourceRecreated).messages, 4);
+    assert_eq!(problem(&preview, ProblemKind::SourceRecreated).messages, 4);
     assert!(
         preview
             .summary
@@ -196,7 +193,7 @@ async fn embedded_payload_is_sent_when_the_source_was_recreated() {
     let (reason, status) = scenario.until_finished("try").await;
     assert_eq!(reason, "AllSettled", "{}", message(&status));
     let preview = status.preview.expect("a preview");
-    let headers_lost = problem(&preview, ProblemType::HeadersLost);
+    let headers_lost = problem(&preview, ProblemKind::HeadersLost);
     assert!(
         headers_lost
             .message
@@ -593,9 +590,9 @@ async fn preview_reports_aborted_originals_and_newer_keys() {
     scenario.create_replay("plan", json!({})).await;
     let preview = scenario.until_previewed("plan").await;
     assert_eq!(preview.messages, 3, "{}", preview.summary);
-    assert_eq!(problem(&preview, ProblemType::AbortedOriginal).messages, 1);
+    assert_eq!(problem(&preview, ProblemKind::AbortedOriginal).messages, 1);
     assert_eq!(
-        problem(&preview, ProblemType::NewerRecordSameKey).messages,
+        problem(&preview, ProblemKind::NewerRecordSameKey).messages,
         1
     );
 }
@@ -628,11 +625,11 @@ async fn preview_reports_expiring_payloads_and_future_timestamps() {
     let preview = scenario.until_previewed("plan").await;
     assert_eq!(preview.messages, 4, "{}", preview.summary);
     assert_eq!(
-        problem(&preview, ProblemType::PayloadExpiresSoon).messages,
+        problem(&preview, ProblemKind::PayloadExpiresSoon).messages,
         1
     );
     assert_eq!(
-        problem(&preview, ProblemType::TimestampsImplausible).messages,
+        problem(&preview, ProblemKind::TimestampsImplausible).messages,
         1
     );
 }
@@ -737,7 +734,7 @@ async fn restore_is_detected_for_failures_after_the_last_check_of_the_id() {
     until_source_status(&scenario, |source| source.id != before.id).await;
     scenario.create_replay("plan", json!({})).await;
     let preview = scenario.until_previewed("plan").await;
-    let recreated = problem(&preview, ProblemType::SourceRecreated);
+    let recreated = problem(&preview, ProblemKind::SourceRecreated);
     assert_eq!(recreated.messages, 4, "{}", preview.summary);
     assert!(!recreated.message.contains("trustSources"), "{recreated:?}");
 }
@@ -751,7 +748,7 @@ async fn recreation_is_detected_despite_old_timestamps() {
         scenario.create_replay(name, json!({})).await;
         let preview = scenario.until_previewed(name).await;
         assert_eq!(
-            problem(&preview, ProblemType::SourceRecreated).messages,
+            problem(&preview, ProblemKind::SourceRecreated).messages,
             4,
             "{}",
             preview.summary

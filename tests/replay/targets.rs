@@ -4,7 +4,7 @@
 use crate::support::{
     Clients, ConsumedRecord, Kafka, Scenario, accept, base64, message, reject, until,
 };
-use redrive::api::{Problem, ProblemType};
+use redrive::api::{Problem, ProblemKind};
 use redrive::kafka::partitioner;
 use serde_json::{Value, json};
 use std::collections::BTreeMap;
@@ -471,16 +471,18 @@ async fn with_crc32_keys(name: &str) -> Scenario {
 
 /// Previews a replay and returns its warnings about keys.
 async fn key_warnings(scenario: &Scenario, name: &str, spec: Value) -> Vec<Problem> {
-    const TYPES: [ProblemType; 3] = [
-        ProblemType::PartitionsDiffer,
-        ProblemType::KeyHashDiffers,
-        ProblemType::NewerRecordSameKey,
+    const KINDS: [ProblemKind; 5] = [
+        ProblemKind::KeyOrder,
+        ProblemKind::ToleranceReordersKeys,
+        ProblemKind::PartitionsDiffer,
+        ProblemKind::KeyHashDiffers,
+        ProblemKind::NewerRecordSameKey,
     ];
     scenario.create_replay(name, spec).await;
     let problems = scenario.until_previewed(name).await.problems;
     problems
         .into_iter()
-        .filter(|problem| TYPES.contains(&problem.type_) && !problem.blocking)
+        .filter(|problem| KINDS.iter().any(|kind| problem.is(*kind)) && !problem.blocking)
         .collect()
 }
 
@@ -496,10 +498,7 @@ async fn preview_warns_when_keys_would_move_or_be_reordered() {
     let [warning] = &warnings[..] else {
         panic!("{warnings:?}")
     };
-    assert_eq!(
-        (warning.type_, warning.messages),
-        (ProblemType::PartitionsDiffer, 30)
-    );
+    assert_eq!((warning.name(), warning.messages), ("PartitionsDiffer", 30));
     assert!(
         warning
             .message
@@ -523,8 +522,8 @@ async fn preview_warns_when_keys_would_move_or_be_reordered() {
         panic!("{warnings:?}")
     };
     assert_eq!(
-        (warning.type_, warning.messages),
-        (ProblemType::NewerRecordSameKey, 30)
+        (warning.name(), warning.messages),
+        ("ToleranceReordersKeys", 30)
     );
 }
 
@@ -543,7 +542,7 @@ async fn preview_warns_when_the_source_has_gained_partitions() {
     let [warning] = &warnings[..] else {
         panic!("{warnings:?}")
     };
-    assert_eq!(warning.type_, ProblemType::PartitionsDiffer);
+    assert_eq!(warning.name(), "PartitionsDiffer");
     assert!(
         warning
             .message
@@ -570,6 +569,6 @@ async fn neighbors_show_added_partitions_if_few_messages_are_open() {
     let conditions = Vec::from_iter(selected.map(|key| format!("$key == {key:?}")));
     let selection = json!({"where": [conditions.join(" or ")]});
     let warnings = key_warnings(&scenario, "few", json!({"selection": selection})).await;
-    let found = Vec::from_iter(warnings.iter().map(|it| (it.type_, it.messages)));
-    assert_eq!(found, [(ProblemType::PartitionsDiffer, 7)]);
+    let found = Vec::from_iter(warnings.iter().map(|it| (it.name(), it.messages)));
+    assert_eq!(found, [("PartitionsDiffer", 7)]);
 }

@@ -4,7 +4,7 @@
 use crate::support::{
     ConsumedRecord, LONG_JOB_TIMEOUT, Scenario, accept, base64, forged_dead_letter, message, until,
 };
-use redrive::api::{DLQReplayStatus, ProblemType};
+use redrive::api::{DLQReplayStatus, ProblemKind};
 use serde_json::{Value, json};
 
 async fn produce_dead_letters(scenario: &Scenario, records: Vec<Value>) {
@@ -239,7 +239,7 @@ async fn preview_stays_small_with_hundreds_of_missing_topics() {
     let missing: Vec<_> = preview
         .problems
         .iter()
-        .filter(|problem| problem.type_ == ProblemType::TargetMissing)
+        .filter(|problem| problem.is(ProblemKind::TargetMissing))
         .collect();
     assert_eq!(
         missing.iter().map(|problem| problem.messages).sum::<i64>(),
@@ -285,7 +285,7 @@ async fn error_headers_count_toward_the_size_limit() {
         let problems = scenario.until_previewed(&name).await.problems;
         let is_too_large = problems
             .iter()
-            .any(|problem| problem.type_ == ProblemType::TooLarge);
+            .any(|problem| problem.is(ProblemKind::TooLarge));
         assert_eq!(is_too_large, expected, "{headers}: {problems:?}");
     }
 }

@@ -242,7 +242,6 @@ pub fn is_finished(conditions: &[Condition]) -> bool {
     conditions::is_true(conditions, conditions::FINISHED)
 }
 
-
 #[cfg(test)]
 mod tests {
     use super::{Reason::*, *};

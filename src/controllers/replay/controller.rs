@@ -158,7 +158,6 @@ impl Reconciler for ReplayController {
 
     const MAX_RECONCILES: u16 = 0;
     const IGNORES_STATUS: bool = false;
-    const IS_OPTIONAL: bool = false;
 
     async fn reconcile(&self, object: &Guarded) -> Result<Action, ReconcileError> {
         let replay = match &object.0 {

@@ -4,7 +4,7 @@ use crate::kafka::helpers::{TIMEOUT, producer};
 use crate::support::{Operator, Scenario, forged_dead_letter, message};
 use rdkafka::message::{Header, OwnedHeaders};
 use rdkafka::producer::{BaseRecord, Producer};
-use redrive::api::ProblemType;
+use redrive::api::ProblemKind;
 use serde_json::json;
 
 #[tokio::test]
@@ -69,7 +69,7 @@ async fn huge_error_headers_are_not_buffered_and_can_be_dropped() {
     let problems = scenario.until_previewed("preview").await.problems;
     let problem = problems
         .iter()
-        .find(|problem| problem.type_ == ProblemType::TooLarge)
+        .find(|problem| problem.is(ProblemKind::TooLarge))
         .expect("TooLarge");
     assert!(
         problem

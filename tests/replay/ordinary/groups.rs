@@ -7,7 +7,7 @@ use super::{
 use crate::support::{Scenario, accept, forged_dead_letter, java, message, reason, until};
 use rdkafka::consumer::{BaseConsumer, CommitMode, Consumer};
 use rdkafka::{ClientConfig, Offset, TopicPartitionList};
-use redrive::api::ProblemType;
+use redrive::api::ProblemKind;
 use redrive::kafka::admin::Admin;
 use serde_json::{Value, json};
 
@@ -90,7 +90,7 @@ async fn wildcard_allows_readers_created_after_the_preview() {
     }
     scenario.start_consumer(accept()).await;
     let plan = preview(&scenario, "plan", json!({"allowOtherReaders": ["audit"]})).await;
-    let text = &problem(&plan, ProblemType::OtherReaders).message;
+    let text = &problem(&plan, ProblemKind::OtherReaders).message;
     assert_contains(
         text,
         "cache-* (70 groups: 50 empty, 20 empty and over a day behind)",
@@ -132,7 +132,7 @@ async fn live_consumer_group_without_commits_only_warns() {
     let owners = async || admin.partition_owners(topic).await.expect("the members");
     until("the assignment", owners, |owners| owners.len() == 3).await;
     let plan = preview(&scenario, "plan", json!({"target": {"topic": topic}})).await;
-    assert!(!problem(&plan, ProblemType::GroupNotInitialised).blocking);
+    assert!(!problem(&plan, ProblemKind::PositionUncommitted).blocking);
     replay_expecting(&scenario, "plan", "AllSettled").await;
 }
 
@@ -168,7 +168,7 @@ async fn settling_group_that_would_lose_dead_letters_blocks() {
         assert_contains(
             &problem(
                 &preview(&scenario, name, spec).await,
-                ProblemType::DeadLettersWouldBeLost,
+                ProblemKind::DeadLettersWouldBeLost,
             )
             .message,
             cause,
@@ -214,7 +214,7 @@ async fn preview_warns_that_console_consumer_may_stall() {
     .await;
     let plan = preview(&scenario, "plan", json!({})).await;
     assert_contains(
-        &problem(&plan, ProblemType::ConsumerMayStall).message,
+        &problem(&plan, ProblemKind::ConsumerMayStall).message,
         "share.isolation.level: read_committed",
     );
 }
@@ -236,7 +236,7 @@ async fn replay_waits_for_internal_topics_the_cluster_cannot_create() {
         )
         .await;
     let plan = preview(&scenario, "try", json!({"action": "Replay"})).await;
-    assert!(problem(&plan, ProblemType::ClusterNotReady).blocking);
+    assert!(problem(&plan, ProblemKind::ClusterNotReady).blocking);
     assert_contains(&plan.summary, "transaction.state.log.replication.factor");
     assert_contains(&plan.summary, "kafka-topics.sh");
     let waiting = scenario

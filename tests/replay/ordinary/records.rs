@@ -7,7 +7,7 @@ use super::{
 };
 use crate::support::{ConsumedRecord, accept, base64, forged_dead_letter, until};
 use rdkafka::producer::{FutureProducer, FutureRecord};
-use redrive::api::ProblemType;
+use redrive::api::ProblemKind;
 use serde_json::{Value, json};
 use std::collections::BTreeSet;
 
@@ -79,10 +79,10 @@ async fn trust_sources_overrides_a_guess_caused_by_clock_skew() {
         .await;
     scenario.start_consumer(accept()).await;
     let plan = preview(&scenario, "plan", json!({})).await;
-    let guess = problem(&plan, ProblemType::SourceRecreated);
+    let guess = problem(&plan, ProblemKind::SourceMayBeRecreated);
     assert_eq!((guess.messages, guess.blocking), (1, true));
     assert_eq!(
-        problem(&plan, ProblemType::TimestampsImplausible).messages,
+        problem(&plan, ProblemKind::TimestampsImplausible).messages,
         1
     );
     for part in [
@@ -141,7 +141,7 @@ async fn compacted_messages_do_not_block_and_can_be_dismissed() {
         let plan = preview(&scenario, name, json!({})).await;
         assert_eq!(
             (
-                problem(&plan, ProblemType::Superseded).messages,
+                problem(&plan, ProblemKind::Superseded).messages,
                 is_blocked(&plan)
             ),
             (2, false),
@@ -189,7 +189,7 @@ async fn original_timestamps_are_kept_and_checked_against_retention() {
             json!({"target": {"topic": topic, "timestamp": "Original"}}),
         )
         .await;
-        let retention_problem = problem(&plan, ProblemType::OriginalTimestamps);
+        let retention_problem = problem(&plan, ProblemKind::TimestampsTooOld);
         assert!(
             retention_problem.blocking && retention_problem.message.contains(config),
             "{retention_problem:?}"

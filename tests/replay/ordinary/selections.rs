@@ -134,9 +134,8 @@ async fn printed_start_command_has_no_nested_quotes_and_takes_a_reason() {
     scenario.start_consumer(accept()).await;
     scenario.clients.produce("typed-start", 3, 2).await;
     let problems = preview(&scenario, "plan", json!({})).await.problems;
-    let is_no_consumers = |problem: &redrive::api::Problem| {
-        problem.type_ == redrive::api::ProblemType::NoLiveConsumers
-    };
+    let is_no_consumers =
+        |problem: &redrive::api::Problem| problem.is(redrive::api::ProblemKind::NoLiveConsumers);
     assert!(
         problems.iter().all(is_no_consumers),
         "defaults and repeated keys must not warn: {problems:?}"

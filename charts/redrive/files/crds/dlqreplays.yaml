@@ -1604,7 +1604,7 @@ spec:
                           type: array
                           x-kubernetes-list-type: atomic
                         problem:
-                          description: The subtype or type of the problem, such as TooLarge or NewerRecordSameKey.
+                          description: The type of the problem, such as TooLarge or NewerRecordSameKey.
                           maxLength: 64
                           minLength: 1
                           type: string
@@ -1829,41 +1829,14 @@ spec:
                           type: array
                           x-kubernetes-list-type: atomic
                         subtype:
-                          description: A more specific name for the problem, such as EditFailed or NotCommitted.
+                          description: >-
+                            Set only in a status from before 0.5.0, where it names the problem in place of
+                            type.
                           maxLength: 64
                           type: string
                         type:
-                          description: Type of the problem.
-                          enum:
-                          - TargetMissing
-                          - NotAuthorized
-                          - PayloadUnavailable
-                          - TooLarge
-                          - KeyRequired
-                          - OtherReaders
-                          - DeadLettersWouldBeLost
-                          - GroupNotInitialised
-                          - NotFenceable
-                          - SourceRecreated
-                          - UnknownSource
-                          - NoSettlingGroup
-                          - TargetIsDeadLetterTopic
-                          - NoLiveConsumers
-                          - AlreadyReplayed
-                          - HeadersLost
-                          - PayloadExpiresSoon
-                          - DuplicateEntries
-                          - StepTimeoutShort
-                          - PartitionsDiffer
-                          - TimestampsImplausible
-                          - NewerRecordSameKey
-                          - AbortedOriginal
-                          - Superseded
-                          - KeyHashDiffers
-                          - OriginalTimestamps
-                          - ClusterNotReady
-                          - ConsumerMayStall
-                          - ExclusionUnused
+                          description: Name of the problem, such as TooLarge or NotCommitted.
+                          maxLength: 64
                           type: string
                       required:
                       - blocking
@@ -2068,8 +2041,8 @@ spec:
                     type: string
                   selectionVersion:
                     description: >-
-                      The version of the filters that the operator applied. Absent if it knows only
-                      those of Redrive 0.1.0.
+                      The version of the spec that the operator applied. Nothing can start from a
+                      preview whose version is too low for its spec. Absent means 1.
                     format: int32
                     maximum: 2147483647
                     minimum: 2
@@ -2294,41 +2267,14 @@ spec:
                       type: array
                       x-kubernetes-list-type: atomic
                     subtype:
-                      description: A more specific name for the problem, such as EditFailed or NotCommitted.
+                      description: >-
+                        Set only in a status from before 0.5.0, where it names the problem in place of
+                        type.
                       maxLength: 64
                       type: string
                     type:
-                      description: Type of the problem.
-                      enum:
-                      - TargetMissing
-                      - NotAuthorized
-                      - PayloadUnavailable
-                      - TooLarge
-                      - KeyRequired
-                      - OtherReaders
-                      - DeadLettersWouldBeLost
-                      - GroupNotInitialised
-                      - NotFenceable
-                      - SourceRecreated
-                      - UnknownSource
-                      - NoSettlingGroup
-                      - TargetIsDeadLetterTopic
-                      - NoLiveConsumers
-                      - AlreadyReplayed
-                      - HeadersLost
-                      - PayloadExpiresSoon
-                      - DuplicateEntries
-                      - StepTimeoutShort
-                      - PartitionsDiffer
-                      - TimestampsImplausible
-                      - NewerRecordSameKey
-                      - AbortedOriginal
-                      - Superseded
-                      - KeyHashDiffers
-                      - OriginalTimestamps
-                      - ClusterNotReady
-                      - ConsumerMayStall
-                      - ExclusionUnused
+                      description: Name of the problem, such as TooLarge or NotCommitted.
+                      maxLength: 64
                       type: string
                   required:
                   - blocking
@@ -2912,21 +2858,9 @@ spec:
         type: object
         x-kubernetes-validations:
         - message: >-
-            the preview comes from an operator that ignores spec.edit, so nothing is sent;
-            upgrade the operator, then create a new DLQReplay
-          rule: "!has(self.spec.edit) || self.spec.action != 'Replay' || !has(self.status) || !has(self.status.preview) || has(self.status.preview.edit)"
-        - message: >-
-            the preview comes from an operator that ignores a filter in spec.selection, so
-            nothing is sent or dismissed; upgrade the operator, then create a new DLQReplay
-          rule: "self.spec.action == 'Preview' || !has(self.spec.selection) || !has(self.status) || !has(self.status.preview) || (has(self.status.preview.selectionVersion) ? self.status.preview.selectionVersion : 1) >= (has(self.spec.selection.state) || has(self.spec.selection.dismissedBy) ? 4 : (has(self.spec.selection.skipRepublished) ? 3 : ((has(self.spec.selection.sourceOffsets) || has(self.spec.selection.excludeSourceOffsets) || has(self.spec.selection.remainderOf) || has(self.spec.selection.returned) || has(self.spec.selection.unconfirmed) || has(self.spec.selection.skipSuperseded) || has(self.spec.selection.where) || has(self.spec.selection.contains) || has(self.spec.selection.minAttempts)) ? 2 : 1)))"
-        - message: >-
-            the preview comes from an operator that ignores spec.reopen, so nothing is
-            changed; upgrade the operator, then create a new DLQReplay
-          rule: "!has(self.spec.reopen) || !self.spec.reopen || !has(self.status) || !has(self.status.preview) || (has(self.status.preview.selectionVersion) && self.status.preview.selectionVersion >= 4)"
-        - message: >-
-            the preview comes from an operator that ignores dlqRef.kind, so nothing is sent
-            or dismissed; upgrade the operator
-          rule: "!has(self.spec.dlqRef.kind) || self.spec.dlqRef.kind == 'ShareGroupDLQ' || !has(self.status) || !has(self.status.preview) || has(self.status.preview.format)"
+            the preview comes from an operator that ignores part of this spec, so nothing
+            is sent or changed; upgrade the operator, then create a new DLQReplay
+          rule: "!has(self.status) || !has(self.status.preview) || (has(self.status.preview.selectionVersion) ? self.status.preview.selectionVersion : 1) >= ((self.spec.action != 'Preview' && ((has(self.spec.reopen) && self.spec.reopen) || (has(self.spec.selection) && (has(self.spec.selection.state) || has(self.spec.selection.dismissedBy))))) ? 4 : ((self.spec.action != 'Preview' && (has(self.spec.selection) && (has(self.spec.selection.skipRepublished)))) ? 3 : (((has(self.spec.dlqRef.kind) && self.spec.dlqRef.kind != 'ShareGroupDLQ') || (has(self.spec.edit) && self.spec.action == 'Replay') || (self.spec.action != 'Preview' && (has(self.spec.selection) && (has(self.spec.selection.sourceOffsets) || has(self.spec.selection.excludeSourceOffsets) || has(self.spec.selection.remainderOf) || has(self.spec.selection.returned) || has(self.spec.selection.unconfirmed) || has(self.spec.selection.skipSuperseded) || has(self.spec.selection.where) || has(self.spec.selection.contains) || has(self.spec.selection.minAttempts))))) ? 2 : 1)))"
     served: true
     storage: true
     subresources:

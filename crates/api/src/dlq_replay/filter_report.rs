@@ -81,7 +81,11 @@ impl FilterReport {
                     .nearest
                     .as_ref()
                     .map(|path| format!(" (the nearest that exists is {path})"));
-                format!("no scanned message has {}{}", missing.path, nearest.unwrap_or_default())
+                format!(
+                    "no scanned message has {}{}",
+                    missing.path,
+                    nearest.unwrap_or_default()
+                )
             });
         let failed = self
             .failed
@@ -107,7 +111,6 @@ impl FilterReport {
             .chain(hidden)
             .collect()
     }
-
 
     /// Adds the report of a query's next page. A path is missing only if it is missing on every
     /// page.

@@ -1,11 +1,9 @@
 //! The problems that a preview can report, and which of them block a replay.
 
-mod deprecated;
 mod kind;
 #[cfg(test)]
 mod tests;
 
-pub use deprecated::*;
 pub use kind::*;
 
 use super::Remedy;
@@ -17,11 +15,12 @@ use serde::{Deserialize, Serialize};
 #[derive(JsonSchema, Serialize, Deserialize, Clone, Debug, PartialEq, Eq)]
 #[serde(rename_all = "camelCase")]
 pub struct Problem {
-    /// Type of the problem.
+    /// Name of the problem, such as TooLarge or NotCommitted.
     #[serde(rename = "type")]
-    pub type_: ProblemType,
+    #[schemars(length(max = 64))]
+    pub type_: String,
 
-    /// A more specific name for the problem, such as EditFailed or NotCommitted.
+    /// Set only in a status from before 0.5.0, where it names the problem in place of type.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     #[schemars(length(max = 64))]
     pub subtype: Option<String>,
@@ -49,12 +48,12 @@ pub struct Problem {
 }
 
 impl Problem {
-    /// Creates a problem with the names and severity of its kind, and no remedies yet. A preview
+    /// Creates a problem with the name and severity of its kind, and no remedies yet. A preview
     /// downgrades it to a warning if the affected messages are skipped.
     pub fn of(kind: ProblemKind, messages: i64, message: impl Into<String>) -> Self {
         Self {
-            type_: kind.type_(),
-            subtype: kind.subtype().map(String::from),
+            type_: kind.name().into(),
+            subtype: None,
             blocking: kind.severity() == ProblemSeverity::Blocks,
             messages,
             message: message.into(),
@@ -89,8 +88,6 @@ impl Problem {
         self
     }
 
-    /// Whether the problem has this kind's name. A status does not tell apart kinds that share one,
-    /// such as `EditFailed` and `EditErases`.
     pub fn is(&self, kind: ProblemKind) -> bool {
         self.name() == kind.name()
     }
@@ -98,103 +95,19 @@ impl Problem {
     /// Whether the problem blocks, and every remedy for it needs another DLQReplay.
     pub fn needs_new_preview(&self) -> bool {
         // An edit cannot be corrected in place.
-        let is_of_edit = self.is(ProblemKind::EditFailed);
+        let is_of_edit = self.is(ProblemKind::EditFailed) || self.is(ProblemKind::EditErases);
         self.blocking
             && (is_of_edit || !self.remedies.is_empty())
             && !self.remedies.iter().any(Remedy::keeps_preview)
     }
 
-    /// Returns the text to show above the remedies. An older operator has only written the message,
-    /// which includes its advice.
+    /// Returns the text to show above the remedies.
     pub fn cause(&self) -> &str {
         self.cause.as_deref().unwrap_or(&self.message)
     }
 
-    /// Returns the subtype, or else the type.
-    pub fn name(&self) -> String {
-        self.subtype
-            .clone()
-            .unwrap_or_else(|| self.type_.to_string())
+    /// Returns the problem's name, also of a stored status that has it in `subtype`.
+    pub fn name(&self) -> &str {
+        self.subtype.as_deref().unwrap_or(&self.type_)
     }
-}
-
-/// The type of a preview problem.
-#[derive(
-    JsonSchema,
-    Serialize,
-    Deserialize,
-    Clone,
-    Copy,
-    Debug,
-    PartialEq,
-    Eq,
-    PartialOrd,
-    Ord,
-    Hash,
-    strum::Display,
-)]
-pub enum ProblemType {
-    TargetMissing,
-    NotAuthorized,
-    PayloadUnavailable,
-    TooLarge,
-    KeyRequired,
-    OtherReaders,
-    DeadLettersWouldBeLost,
-    GroupNotInitialised,
-    NotFenceable,
-    SourceRecreated,
-    UnknownSource,
-    NoSettlingGroup,
-    TargetIsDeadLetterTopic,
-    NoLiveConsumers,
-    AlreadyReplayed,
-    HeadersLost,
-    PayloadExpiresSoon,
-    DuplicateEntries,
-    StepTimeoutShort,
-    PartitionsDiffer,
-    TimestampsImplausible,
-    NewerRecordSameKey,
-    AbortedOriginal,
-    Superseded,
-    KeyHashDiffers,
-    OriginalTimestamps,
-    ClusterNotReady,
-    ConsumerMayStall,
-    ExclusionUnused,
-}
-
-impl ProblemType {
-    pub const ALL: [Self; 29] = [
-        Self::TargetMissing,
-        Self::NotAuthorized,
-        Self::PayloadUnavailable,
-        Self::TooLarge,
-        Self::KeyRequired,
-        Self::OtherReaders,
-        Self::DeadLettersWouldBeLost,
-        Self::GroupNotInitialised,
-        Self::NotFenceable,
-        Self::SourceRecreated,
-        Self::UnknownSource,
-        Self::NoSettlingGroup,
-        Self::TargetIsDeadLetterTopic,
-        Self::NoLiveConsumers,
-        Self::AlreadyReplayed,
-        Self::HeadersLost,
-        Self::PayloadExpiresSoon,
-        Self::DuplicateEntries,
-        Self::StepTimeoutShort,
-        Self::PartitionsDiffer,
-        Self::TimestampsImplausible,
-        Self::NewerRecordSameKey,
-        Self::AbortedOriginal,
-        Self::Superseded,
-        Self::KeyHashDiffers,
-        Self::OriginalTimestamps,
-        Self::ClusterNotReady,
-        Self::ConsumerMayStall,
-        Self::ExclusionUnused,
-    ];
 }

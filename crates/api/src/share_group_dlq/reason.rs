@@ -164,11 +164,6 @@ pub enum DlqReason {
 }
 
 impl DlqReason {
-    /// How the `MessagesLost` warning begins. Degraded has one warning on each line but only the
-    /// first one's reason, so a client that reports lost messages itself recognizes the line by
-    /// this text.
-    pub const MESSAGES_LOST_PREFIX: &str = "some open messages cannot be replayed";
-
     /// Warnings that become the reason of Ready while it is True, so that `kubectl get` shows them.
     /// The topic and group match the spec, but the queue may still not work.
     pub const SEVERE_WARNINGS: [Self; 4] = [

@@ -171,7 +171,7 @@ pub fn new_blocking<'a>(before: &[Problem], after: &'a [Problem]) -> Vec<&'a Pro
     let was_blocking = |problem: &Problem| {
         before
             .iter()
-            .any(|old| old.blocking && old.type_ == problem.type_)
+            .any(|old| old.blocking && old.name() == problem.name())
     };
     after
         .iter()

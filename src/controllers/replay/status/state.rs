@@ -155,7 +155,7 @@ pub fn start_instructions(object: &DLQReplay, preview: &Preview) -> String {
 
     let start = format!("To replay exactly these messages, {ways}");
     let blocking = preview.problems.iter().filter(|problem| problem.blocking);
-    let types: Vec<String> = blocking.map(|problem| problem.name()).collect();
+    let types: Vec<_> = blocking.map(Problem::name).collect();
     if types.is_empty() {
         return with_summary(preview, &start);
     }

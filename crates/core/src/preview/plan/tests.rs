@@ -1,5 +1,5 @@
 use super::*;
-use crate::api::ProblemType;
+use crate::api::ProblemKind;
 use crate::kafka::admin::TopicLookup;
 use crate::kafka::config;
 use crate::kafka::share_groups::{GroupKind, Reader};
@@ -48,12 +48,12 @@ fn planned_for(
     plan(&request, observed).expect("a plan")
 }
 
-fn problem(planned: &PreviewPlan, type_: ProblemType) -> Option<&Problem> {
+fn problem(planned: &PreviewPlan, kind: ProblemKind) -> Option<&Problem> {
     planned
         .preview
         .problems
         .iter()
-        .find(|problem| problem.type_ == type_)
+        .find(|problem| problem.is(kind))
 }
 
 fn sets(offsets: std::ops::Range<i64>) -> PartitionSets {
@@ -76,7 +76,7 @@ fn unreadable_keys_block_even_without_matches() {
         );
         observed.scan.skipped.read_denied.insert("closed".into(), 4);
         let planned = planned(&json!({"onUnsendable": unsendable}), &observed);
-        let reported = problem(&planned, ProblemType::NotAuthorized).expect("a missing ACL");
+        let reported = problem(&planned, ProblemKind::NotAuthorized).expect("a missing ACL");
         assert_eq!(
             (reported.blocking, reported.messages),
             (blocks, 4),
@@ -167,12 +167,13 @@ fn wrong_positions_warn_and_suspect_ones_block() {
 #[test]
 fn hidden_verification_warns_and_disabled_blocks() {
     let mut observed = samples::observed(&[("orders", 0..5)]);
-    for (second_broker, is_blocking) in [(Verification::On, false), (Verification::Off, true)] {
+    for (second_broker, kind, is_blocking) in [
+        (Verification::On, ProblemKind::FencingUnverified, false),
+        (Verification::Off, ProblemKind::NotFenceable, true),
+    ] {
         observed.verification = [(1, Verification::Hidden), (2, second_broker)].into();
         let problems = planned(&json!({}), &observed).preview.problems;
-        let found = problems
-            .iter()
-            .find(|problem| problem.type_ == ProblemType::NotFenceable);
+        let found = problems.iter().find(|problem| problem.is(kind));
         assert_eq!(found.map(|problem| problem.blocking), Some(is_blocking));
     }
 }
@@ -192,7 +193,7 @@ fn other_readers_counts_only_topics_they_read() {
     });
     let planned = planned(&json!({}), &observed);
     assert_eq!(
-        problem(&planned, ProblemType::OtherReaders).map(|problem| problem.messages),
+        problem(&planned, ProblemKind::OtherReaders).map(|problem| problem.messages),
         Some(2)
     );
 }
@@ -218,7 +219,7 @@ fn unknown_source_is_allowed_with_explicit_source_and_target() {
     for (spec, is_unknown) in rows {
         let planned = planned(&spec, &observed);
         assert_eq!(
-            problem(&planned, ProblemType::UnknownSource).is_some(),
+            problem(&planned, ProblemKind::UnknownSource).is_some(),
             is_unknown,
             "{spec}"
         );
@@ -284,8 +285,8 @@ fn missing_acl_on_other_dead_letter_topic_is_not_authorized() {
             .insert("dlq.testers".into(), topic);
         let target = json!({"topic": "scratch", "groupId": "testers"});
         let planned = planned(&json!({"strategy": strategy, "target": target}), &observed);
-        let reported =
-            problem(&planned, ProblemType::NotAuthorized).map(|problem| problem.message.as_str());
+        let reported = problem(&planned, ProblemKind::TrackingNotAuthorized)
+            .map(|problem| problem.message.as_str());
         assert_eq!(
             reported.is_some(),
             expected.is_some(),
@@ -298,7 +299,7 @@ fn missing_acl_on_other_dead_letter_topic_is_not_authorized() {
             "{strategy}: {reported:?}"
         );
         assert!(
-            problem(&planned, ProblemType::DeadLettersWouldBeLost).is_none(),
+            problem(&planned, ProblemKind::DeadLettersWouldBeLost).is_none(),
             "{strategy}"
         );
     }

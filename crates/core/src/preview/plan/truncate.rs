@@ -1,10 +1,12 @@
 //! Truncates a preview's lists so that they fit in a status. Anyone with write access to the
 //! dead-letter topic can forge dead letters that name any number of topics.
 
-use crate::api::{PreviewTarget, Problem, ProblemType, clip};
+use crate::api::{PreviewTarget, Problem, ProblemKind, clip};
 use serde::Serialize;
 use std::collections::BTreeMap;
 
+/// The limit of the schema.
+const MAX_PROBLEMS: usize = 100;
 /// Further problems of the same type are only counted.
 const MAX_PROBLEMS_PER_TYPE: usize = 5;
 /// The limit for a problem's message. The schema allows more.
@@ -15,16 +17,20 @@ const MAX_TARGETS_BYTES: usize = 12 << 10;
 const MAX_GROUPS_BYTES: usize = 4 << 10;
 
 /// Keeps the largest problems of each type. The last one kept says how many were omitted, and
-/// includes their message counts.
+/// includes their message counts. Blocking problems come first, in the order of [`ProblemKind`].
 pub fn problems(all: Vec<Problem>) -> Vec<Problem> {
-    let mut by_type: BTreeMap<(bool, ProblemType), Vec<Problem>> = BTreeMap::new();
+    let mut by_type: BTreeMap<(bool, Option<ProblemKind>), Vec<Problem>> = BTreeMap::new();
     for problem in all {
         by_type
-            .entry((!problem.blocking, problem.type_))
+            .entry((!problem.blocking, ProblemKind::named(problem.name())))
             .or_default()
             .push(problem);
     }
-    by_type.into_values().flat_map(truncate_problems).collect()
+    by_type
+        .into_values()
+        .flat_map(truncate_problems)
+        .take(MAX_PROBLEMS)
+        .collect()
 }
 
 fn truncate_problems(mut problems: Vec<Problem>) -> Vec<Problem> {
@@ -90,7 +96,7 @@ fn take_within<T: Serialize>(items: Vec<T>, max_bytes: usize) -> Vec<T> {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::api::{GroupType, ProblemKind, TargetGroup};
+    use crate::api::{GroupType, TargetGroup};
 
     fn target(number: i64) -> PreviewTarget {
         let group = |n: i32| TargetGroup {
@@ -136,6 +142,16 @@ mod tests {
                 .iter()
                 .any(|kept| kept.topic == missing.topic)
         );
+    }
+
+    #[test]
+    fn problems_fit_the_schema_and_blocking_ones_are_kept_first() {
+        let of_kind = |kind: &ProblemKind| [1, 2].map(|n| Problem::of(*kind, n, "cause"));
+        let all = Vec::from_iter(ProblemKind::ALL.iter().rev().flat_map(of_kind));
+        let blocking = |list: &[Problem]| list.iter().filter(|it| it.blocking).count();
+        let kept = problems(all.clone());
+        assert_eq!(kept.len(), MAX_PROBLEMS);
+        assert_eq!(blocking(&kept), blocking(&all));
     }
 
     #[test]

@@ -1,6 +1,6 @@
 //! Words `status.autoReplay.message`. It has no counts or times, which have their own fields.
 
-use crate::api::{AutoReplayState as State, AutoReplayStatus, MAX_QUOTED_CHARS, ProblemType, clip};
+use crate::api::{AutoReplayState as State, AutoReplayStatus, MAX_QUOTED_CHARS, ProblemKind, clip};
 
 pub fn describe(status: &AutoReplayStatus) -> String {
     let replay = status.replay.as_deref().unwrap_or_default();
@@ -52,7 +52,7 @@ pub fn describe(status: &AutoReplayStatus) -> String {
 }
 
 fn blocked(replay: &str, cause: &str) -> String {
-    let remedy = if cause == ProblemType::OtherReaders.to_string() {
+    let remedy = if cause == ProblemKind::OtherReaders.name() {
         "Set spec.replayTopic to reach only this group. If the groups that its status names may \
          receive the messages again, add them to spec.autoReplay.allowOtherReaders"
     } else {

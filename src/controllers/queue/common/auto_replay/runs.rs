@@ -138,7 +138,7 @@ impl End {
             ),
             problem: problems
                 .find(|problem| problem.blocking)
-                .map(|problem| problem.type_.to_string()),
+                .map(|problem| problem.name().to_owned()),
             holds: holds(status),
         })
     }

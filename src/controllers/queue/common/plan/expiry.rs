@@ -102,9 +102,9 @@ pub fn messages_lost(object: &dyn QueueResource, backlog: &Backlog) -> Option<Wa
         return None;
     }
     let message = format!(
-        "{}, because their original records are gone and their dead letters have no payload. \
-         Recover them from another system if you can, then dismiss them{}",
-        Reason::MESSAGES_LOST_PREFIX,
+        "some open messages cannot be replayed, because their original records are gone and their \
+         dead letters have no payload. Recover them from another system if you can, then dismiss \
+         them{}",
         copy_records_hint(object)
     );
     Some(Warning {

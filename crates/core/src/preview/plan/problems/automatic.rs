@@ -19,7 +19,7 @@ pub(super) fn evaluate(
     for found in &of_messages {
         match found.kind.automatic_handling() {
             AutomaticHandling::Sends => continue,
-            AutomaticHandling::Holds => holds.add(&found.kind.name(), found.dead_letters.clone()),
+            AutomaticHandling::Holds => holds.add(found.kind.name(), found.dead_letters.clone()),
             AutomaticHandling::Waits => {}
         }
         skipped.add(&found.dead_letters);
