@@ -13,9 +13,9 @@ WORKDIR /src
 COPY Cargo.toml Cargo.lock LICENSE ./
 COPY src src
 COPY crates crates
-# Cargo requires every target in the manifest to exist.
-RUN mkdir tests && echo 'fn main() {}' > tests/main.rs \
- && cargo auditable build --profile image --locked --features jemalloc \
+# Cargo requires every member of the workspace to exist.
+COPY tests tests
+RUN cargo auditable build --profile image --locked --features jemalloc \
  && install -D -t /out/usr/bin target/image/redrive target/image/kubectl-redrive \
  && install -D -m 644 -t /out/usr/share/doc/redrive LICENSE \
  && find /out -exec touch --date=@${SOURCE_DATE_EPOCH} {} +

@@ -27,7 +27,7 @@ help:
 	@echo "make test              Also test each main feature on a real broker and API server"
 	@echo "make test T=replay::packs  Set up and run the end-to-end tests with that in their names"
 	@echo "make test SHARDS=crashes   Run other shards of tests/shards.txt"
-	@echo "make test-all          Run every shard (docs/how-to/contributing.md lists what they need)"
+	@echo "make test-all          Run every shard that has not passed on this code (docs/how-to/contributing.md lists what they need)"
 	@echo "make test-image        Build and run the Dockerfile (needs root, Buildah and Podman)"
 	@echo "make test-pods         Test the chart with real pods on two nodes (needs root and containerd)"
 	@echo "make test-cargo-install   Install the plugin from a clone with cargo"
@@ -50,7 +50,7 @@ demo:
 	@$(MAKE) -j3 cluster kafka build programs="etcd kube-apiserver kubectl"
 	@KEEP=$(KEEP) demo/run.sh
 
-export SHARDS = unit main
+export SHARDS = unit few-seeds main
 export T =
 test:
 	@set -f; tests/run.sh $$SHARDS
@@ -61,10 +61,10 @@ test-all:
 test-unit: rust-tools
 	cargo test --no-fail-fast
 
-# PODS=hung_leader runs only the tests with that prefix. Only the upgrade test needs the released version, and so a full clone.
+# PODS=hung_leader runs only the tests with that prefix.
 test-pods:
 	@tests/env/node/run.sh --check
-	@$(MAKE) nodes kafka $(if $(filter dist,$(PODS)),,released)
+	@$(MAKE) nodes kafka
 	@cargo test --test redrive -- install::pods::$(PODS) --list | grep ': test$$' || { echo "No test matches PODS=$(PODS)." >&2; exit 1; }
 	@tests/env/node/run.sh $(target)/debug cargo test --offline --test redrive -- install::pods::$(PODS) --ignored --test-threads=1
 
@@ -86,7 +86,7 @@ test-version: rust-tools kafka
 # Each benchmark runs in its own process, so that its brokers stop before the next one starts. BENCH selects benchmarks
 # (docs/performance.md); `soak` and `busy` run only when they are named. By default they measure the binaries that the image ships,
 # which take half an hour to build. REDRIVE_OPERATOR and REDRIVE_PLUGIN select other binaries.
-BENCH ?= sending transactions concurrent load age takeover previewing partitions applications originals reordering querying explaining filtering finding direct editing masking painting declaring regression
+BENCH ?= sending transactions concurrent load age takeover previewing partitions applications originals reordering querying explaining filtering finding direct editing masking painting declaring
 RUNS ?= 1
 # Of the benchmarks' own code, only the parts that write to Kafka need to be fast. Optimizing the rest would double the build.
 bench_profile := $(foreach crate,redrive-kafka redrive-ledger,--config profile.dev.package.$(crate).opt-level=3)
@@ -94,12 +94,11 @@ bench: export REDRIVE_OPERATOR ?= $(target)/image/redrive
 bench: export REDRIVE_PLUGIN ?= $(target)/image/kubectl-redrive
 bench: rust-tools test-environment
 	@$(if $(filter sending filtering finding direct,$(BENCH)),$(fetch) kcat)
-	@$(if $(and $(filter-out regression,$(BENCH)),$(filter $(target)/image/%,$(REDRIVE_OPERATOR) $(REDRIVE_PLUGIN))),cargo build --locked --profile image --features jemalloc)
+	@$(if $(filter $(target)/image/%,$(REDRIVE_OPERATOR) $(REDRIVE_PLUGIN)),cargo build --locked --profile image --features jemalloc)
 	@mkdir -p $(target) && : > $(target)/bench.log
-	@for run in $$(seq $(RUNS)); do for name in $(filter-out regression,$(BENCH)); do \
+	@for run in $$(seq $(RUNS)); do for name in $(BENCH); do \
 	  cargo test $(bench_profile) --test redrive -- bench::$$name --ignored --nocapture --test-threads=1 | tee -a $(target)/bench.log \
 	  || echo "FAILED: $$name" >> $(target)/bench.log; done; done
-	@$(if $(filter regression,$(BENCH)),$(MAKE) released jemalloc-operator; REDRIVE_OPERATOR=$(target)/debug/redrive-jemalloc cargo test --test redrive -- bench::regression --ignored --nocapture | tee -a $(target)/bench.log)
 	@python3 tests/bench/report.py $(target)/bench.log $(target)/bench.svg
 	@! grep '^FAILED: ' $(target)/bench.log
 
@@ -151,7 +150,7 @@ gitops:
 	@tests/env/gitops/build.sh
 
 released: rust-tools
-	@tests/env/released/build.sh $(REDRIVE_CACHE)/released
+	@tests/env/released/build.sh $(REDRIVE_CACHE)/released $(target)
 
 # There are no examples, but asking for them selects the same features as the tests do, so both share one build.
 build: rust-tools
@@ -206,8 +205,8 @@ lint: build helm
 	@$(require) cargo-fmt cargo-clippy
 	@$(fetch) shellcheck actionlint ruff node node_modules
 	cargo fmt --check
-	cargo clippy --all-targets -- -D warnings
-	cargo clippy --test redrive -- -D warnings
+	cargo clippy --workspace --all-targets -- -D warnings
+	cargo clippy --test redrive --test simulation -- -D warnings
 	shellcheck --external-sources --source-path=SCRIPTDIR $(scripts)
 	actionlint .github/workflows/*.yaml
 	ruff check --no-cache --target-version py314 --line-length 120 --extend-select ANN,B,E,I,UP tests

@@ -20,4 +20,4 @@ configurations:
 images:
 - name: redrive
   newName: redrive
-  newTag: 0.4.0
+  newTag: 0.5.0

@@ -1,7 +1,7 @@
 //! End-to-end tests. They are one binary so that the API server, broker and Java clients start only
 //! once per run.
 
-// The simulation nests the futures of whole controllers.
+// Some tests nest the futures of whole controllers.
 #![recursion_limit = "256"]
 
 mod api;
@@ -19,6 +19,5 @@ mod plugin;
 mod query;
 mod queue;
 mod replay;
-mod simulation;
-mod source;
-mod support;
+
+use redrive_test_support as support;

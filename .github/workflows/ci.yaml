@@ -46,12 +46,12 @@ jobs:
     steps:
     - uses: actions/checkout@08c6903cd8c0fde910a37f88322edcfb5dd907a8 # v5.0.0
       with:
-        # The compatibility tests build the released commit.
+        # The upgrade test builds the released commit.
         fetch-depth: 0
         persist-credentials: false
     - uses: ./.github/actions/set-up
       with: {builds: test}
-    - if: matrix.shard == 'compat' || matrix.shard == 'pods'
+    - if: matrix.shard == 'upgrade'
       uses: actions/cache@0057852bfaa89a56745cba8c7296529d2fc39830 # v4.3.0
       with:
         path: .cache/released
@@ -65,7 +65,6 @@ jobs:
     - if: matrix.shard == 'pods'
       run: |
         sudo apt-get update && sudo apt-get install --yes containernetworking-plugins
-        make released
         sudo --preserve-env env "PATH=$PATH" make test SHARDS=pods
 
   plugin:

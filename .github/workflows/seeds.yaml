@@ -21,5 +21,4 @@ jobs:
     - name: Run 2,000 new seeds of each workload
       run: |
         first=$((2000 * GITHUB_RUN_NUMBER))
-        REDRIVE_SEEDS=$first..$((first + 2000)) cargo test --release -p redrive --test redrive -- simulation:: \
-          --skip simulation::busy:: --skip simulation::conformance:: --skip simulation::schemas::
+        REDRIVE_SEEDS=$first..$((first + 2000)) cargo test --release --test simulation -- --skip busy:: --skip conformance:: --skip schemas::

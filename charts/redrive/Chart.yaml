@@ -2,8 +2,8 @@ apiVersion: v2
 name: redrive
 description: Operator for the dead-letter queues of Kafka share groups and consumer groups, and for replaying dead letters safely
 type: application
-version: 0.4.0
-appVersion: 0.4.0
+version: 0.5.0
+appVersion: 0.5.0
 # The chart relies on CEL rules in CRDs and on ValidatingAdmissionPolicy.
 kubeVersion: ">=1.30.0-0"
 keywords: [kafka, dead-letter-queue, share-groups, spring-kafka, kafka-connect, kafka-streams, operator]

@@ -5,9 +5,9 @@ mod report;
 mod usage;
 
 use super::env_number;
-use crate::install::alerts::{Prometheus, rule_file};
 use crate::support::busy::{ClientKind, Load, Service, now_millis};
 use crate::support::packing::PACK_AT_ONCE;
+use crate::support::prometheus::{Prometheus, rule_file};
 use crate::support::{ApiGate, Cluster, Kafka, KafkaOptions, Operator, Scenario, until};
 use futures::future::join_all;
 use report::Report;

@@ -4,8 +4,8 @@
 
 use super::{TIMEOUT, env_number, format_requests, queues};
 use crate::docs::captures;
-use crate::install::alerts::{Prometheus, rule_file};
 use crate::query::round_trip;
+use crate::support::prometheus::{Prometheus, rule_file};
 use crate::support::{ApiGate, Cluster, Kafka, KafkaOptions, Operator, Scenario, until_within};
 use kube::api::{ListParams, Patch, PatchParams};
 use redrive::api::dlq_query::{MessagesQuestion, QueryPager};

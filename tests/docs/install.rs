@@ -29,7 +29,7 @@ pub const WITHOUT_HELM: &[&str] = &[
 
 const SUBSTITUTIONS: [(&str, &str); 6] = [
     (
-        "dist/redrive-0.4.0.tgz",
+        "dist/redrive-0.5.0.tgz",
         "charts/redrive --set image.repository=registry.example/redrive",
     ),
     ("my-cluster", "our"),

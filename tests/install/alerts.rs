@@ -1,46 +1,15 @@
 //! Metrics and alerts, with a real Prometheus.
 
-mod prometheus;
 mod slack;
 
 use crate::queue::{KafkaAdmin, World};
+use crate::support::prometheus::{Prometheus, promtool, render, rule_file};
 use crate::support::{
     Cluster, Kafka, KafkaOptions, Scenario, accept, cache, free_port, reject, tool,
 };
-pub use prometheus::{Prometheus, promtool};
 use serde_json::{Value, json};
-use tempfile::TempDir;
 
 const MONITORING_DOC: &str = include_str!("../../docs/monitoring.md");
-
-/// Renders the chart's monitoring template. `values` must enable exactly one of its objects.
-async fn render(values: &str) -> Result<Value, String> {
-    let chart = concat!(env!("CARGO_MANIFEST_DIR"), "/charts/redrive");
-    let arguments = [
-        "template",
-        "dead",
-        chart,
-        "-n",
-        "default",
-        "-s",
-        "templates/monitoring.yaml",
-        "--set",
-        values,
-    ];
-    Ok(
-        serde_saphyr::from_str(&Cluster::shared().await.helm(&arguments).await?)
-            .expect("one object"),
-    )
-}
-
-/// Writes the chart's alert rules to `rules.json` in a temporary directory.
-pub async fn rule_file(values: &str) -> TempDir {
-    let folder = tempfile::tempdir().expect("a temporary directory");
-    let rule = render(values).await.expect("a PrometheusRule");
-    std::fs::write(folder.path().join("rules.json"), rule["spec"].to_string())
-        .expect("write the rules");
-    folder
-}
 
 async fn alerts(values: &str) -> Vec<Value> {
     list(&render(values).await.expect("a PrometheusRule")["spec"]["groups"][0]["rules"]).to_vec()

@@ -15,7 +15,13 @@ use redrive::kafka::{TopicId, TopicPartition};
 use redrive::ledger::{Dismissed, Follower, Ledger, LedgerEntry, LedgerSpec, Move, Outcome};
 use serde_json::json;
 
-impl Scenario {
+trait BacklogScenario {
+    async fn backlog(&self) -> Backlog;
+    async fn until_backlog(&self, messages: i64, not_replayed: i64);
+    async fn world(&self) -> World;
+}
+
+impl BacklogScenario for Scenario {
     async fn backlog(&self) -> Backlog {
         let dlq = self
             .dlqs()

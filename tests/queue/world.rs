@@ -1,7 +1,9 @@
 //! The fixture for these tests: a namespace, a broker with clients, and operator processes that
 //! watch only that namespace.
 
-use crate::support::{Clients, Cluster, Kafka, KafkaOptions, Operator, WAIT_TIMEOUT, until};
+use crate::support::{
+    Clients, Cluster, Kafka, KafkaOptions, Operator, WAIT_TIMEOUT, resync_often, until,
+};
 use k8s_openapi::api::events::v1::Event;
 use kube::api::{ListParams, Patch, PatchParams};
 use kube::runtime::wait::{Condition, await_condition};
@@ -85,7 +87,9 @@ impl World {
         }
     }
 
+    /// Starts an operator that notices drift quickly.
     pub async fn operator(&self, identity: &str) -> Operator {
+        resync_often();
         Operator::start(&self.namespace, &["--identity", identity]).await
     }
 

@@ -48,12 +48,12 @@ pub struct ConsumerGroups;
 
 impl Kind for ShareGroups {
     const KIND: QueueKind = QueueKind::ShareGroupDLQ;
-    const TEST_NAME: &str = "simulation::share_group_actor_invariants_hold";
+    const TEST_NAME: &str = "share_group_actor_invariants_hold";
 }
 
 impl Kind for ConsumerGroups {
     const KIND: QueueKind = QueueKind::ConsumerGroupDLQ;
-    const TEST_NAME: &str = "simulation::consumer_group_actor_invariants_hold";
+    const TEST_NAME: &str = "consumer_group_actor_invariants_hold";
 }
 
 pub struct Actors<K> {

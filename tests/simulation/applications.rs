@@ -86,7 +86,7 @@ impl Applications {
 }
 
 impl Workload for Applications {
-    const TEST_NAME: &str = "simulation::consumer_group_invariants_hold";
+    const TEST_NAME: &str = "consumer_group_invariants_hold";
     const DEFAULT_SEEDS: Range<u64> = 0..32;
     const EXPECTED_OUTCOMES: &[&str] = &[
         "AllSettled",

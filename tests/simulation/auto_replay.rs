@@ -64,7 +64,7 @@ impl AutoReplays {
 }
 
 impl Workload for AutoReplays {
-    const TEST_NAME: &str = "simulation::auto_replay_invariants_hold";
+    const TEST_NAME: &str = "auto_replay_invariants_hold";
     const DEFAULT_SEEDS: Range<u64> = 0..38;
     const EXPECTED_OUTCOMES: &[&str] = &[
         "a message was delivered",

@@ -68,7 +68,7 @@ impl Queues {
 }
 
 impl Workload for Queues {
-    const TEST_NAME: &str = "simulation::queue_invariants_hold";
+    const TEST_NAME: &str = "queue_invariants_hold";
     const DEFAULT_SEEDS: Range<u64> = 0..160;
     const EXPECTED_OUTCOMES: &[&str] = &[
         "Ready",

@@ -73,7 +73,7 @@ impl Replays {
 }
 
 impl Workload for Replays {
-    const TEST_NAME: &str = "simulation::replay_invariants_hold";
+    const TEST_NAME: &str = "replay_invariants_hold";
     const DEFAULT_SEEDS: Range<u64> = 0..1000;
     const EXPECTED_OUTCOMES: &[&str] = &[
         "AllSettled",

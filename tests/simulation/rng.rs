@@ -15,7 +15,7 @@ impl Rng {
     }
 
     pub fn next_u64(&mut self) -> u64 {
-        self.0.next()
+        self.0.next_u64()
     }
 
     pub fn one_in(&mut self, odds: u64) -> bool {

@@ -26,7 +26,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::env;
 
 /// The test that a child process runs, for any scenario.
-const TEST_NAME: &str = "simulation::slips::every_slip_is_harmless_and_named";
+const TEST_NAME: &str = "slips::every_slip_is_harmless_and_named";
 /// The environment variable that selects the scenarios whose names contain its value.
 const FILTER: &str = "REDRIVE_SLIP";
 
@@ -148,7 +148,7 @@ fn check(is_selected: impl Fn(&SlipScenario) -> bool) {
     }
     assert!(
         failed.is_empty(),
-        "{} of {} failed: {tally:#?}\nTo see a trace, run: {FILTER}='{}' cargo test --test redrive \
+        "{} of {} failed: {tally:#?}\nTo see a trace, run: {FILTER}='{}' cargo test --test simulation \
          -- --nocapture {}",
         failed.len(),
         names.len(),

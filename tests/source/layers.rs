@@ -2,7 +2,7 @@
 //! shows.
 
 use super::rust_files;
-use crate::docs::{captures, read};
+use redrive_test_support::files::{captures, read};
 use std::collections::BTreeSet;
 use std::path::Path;
 

@@ -1,7 +1,7 @@
 //! Rejects the patterns that docs/how-to/contributing.md lists as hard to read.
 
 use super::rust_files;
-use crate::docs::{captures, read};
+use redrive_test_support::files::{captures, read};
 use regex::Regex;
 use std::collections::BTreeMap;
 use std::path::PathBuf;

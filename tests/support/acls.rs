@@ -55,11 +55,8 @@ impl Acl {
 
 /// Returns the ACLs that the first code block after `heading` grants.
 pub fn documented_acls(heading: &str) -> Vec<Acl> {
-    let page = std::fs::read_to_string(concat!(
-        env!("CARGO_MANIFEST_DIR"),
-        "/docs/how-to/connections.md"
-    ))
-    .expect("the page");
+    let page =
+        std::fs::read_to_string(crate::repository("docs/how-to/connections.md")).expect("the page");
     let (_, section) = page.split_once(heading).expect("the page has the heading");
     let block = section.split("```").nth(1).expect("a code block");
     let acls: Vec<_> = block

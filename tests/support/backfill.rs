@@ -3,13 +3,11 @@
 
 use super::{Kafka, Operator, outgoing_dead_letter};
 use bytes::Bytes;
-use redrive::kafka::admin::Admin;
-use redrive::kafka::offset_set::OffsetSet;
-use redrive::kafka::sender::{OutgoingRecord, Sender};
-use redrive::kafka::{TopicId, TopicPartition};
-use redrive::ledger::{
-    End, Intent, Ledger, LedgerEntry, LedgerSpec, Move, Origins, Outcome, Start,
-};
+use redrive_kafka::admin::Admin;
+use redrive_kafka::offset_set::OffsetSet;
+use redrive_kafka::sender::{OutgoingRecord, Sender};
+use redrive_kafka::{TopicId, TopicPartition};
+use redrive_ledger::{End, Intent, Ledger, LedgerEntry, LedgerSpec, Move, Origins, Outcome, Start};
 use serde_json::json;
 use std::ops::Range;
 use std::sync::Arc;

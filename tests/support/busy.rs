@@ -17,7 +17,7 @@ use super::frameworks::JavaApplication;
 use super::{Scenario, until};
 use kube::api::{ApiResource, DynamicObject, Patch, PatchParams};
 use kube::{Api, CustomResourceExt};
-use redrive::api::{ConsumerGroupDLQ, DlqRef, QueueKind, ShareGroupDLQ};
+use redrive_api::{ConsumerGroupDLQ, DlqRef, QueueKind, ShareGroupDLQ};
 use serde_json::{Value, json};
 use std::any::Any;
 use std::collections::VecDeque;

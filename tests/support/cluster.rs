@@ -44,7 +44,7 @@ impl Cluster {
     /// Starts a dedicated cluster with the CRDs installed.
     pub async fn with_crds() -> Self {
         let cluster = Self::without_crds().await;
-        let crds = Path::new(env!("CARGO_MANIFEST_DIR")).join("crds");
+        let crds = crate::repository("crds");
         cluster
             .kubectl(&["apply", "--server-side", "-f", &crds.to_string_lossy()])
             .await

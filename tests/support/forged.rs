@@ -2,9 +2,9 @@
 //! directly.
 
 use super::base64;
-use redrive::kafka::TopicPartition;
-use redrive::kafka::record::Header;
-use redrive::kafka::sender::OutgoingRecord;
+use redrive_kafka::TopicPartition;
+use redrive_kafka::record::Header;
+use redrive_kafka::sender::OutgoingRecord;
 use serde_json::{Value, json};
 
 /// Returns a dead letter for a `produce` request. `extra_fields` adds record fields, such as a

@@ -149,7 +149,7 @@ impl Controllers {
 
 /// Returns what `gitops/argocd/config.sh` prints.
 pub fn argocd_config() -> String {
-    let script = Path::new(env!("CARGO_MANIFEST_DIR")).join("gitops/argocd/config.sh");
+    let script = crate::repository("gitops/argocd/config.sh");
     let output = Command::new(script).output().expect("the script runs");
     assert!(output.status.success(), "{output:?}");
     String::from_utf8(output.stdout).expect("UTF-8")
@@ -178,7 +178,7 @@ async fn install(cluster: &Cluster, namespace: &str, manifests: &Path) {
 
 /// Installs the chart for its roles and policies. Each test runs its own operator.
 async fn install_redrive(cluster: &Cluster) {
-    let chart = format!("{}/charts/redrive", env!("CARGO_MANIFEST_DIR"));
+    let chart = crate::repository("charts/redrive").display().to_string();
     let values = "--set=image.repository=redrive,crds.install=false,policies.anyName=true";
     let install = ["install", "redrive", &chart, values];
     let namespace = ["-n", "redrive-system", "--create-namespace"];

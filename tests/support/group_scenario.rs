@@ -3,7 +3,7 @@
 use super::apply::{Objects, merge_patch};
 use super::{ConsumedRecord, Kafka, Scenario, until};
 use kube::Api;
-use redrive::api::{
+use redrive_api::{
     ConsumerGroupDLQ, DLQReplayStatus, DlqRef, Preview, QueueKind, QueueResource, conditions,
 };
 use serde_json::{Value, json};

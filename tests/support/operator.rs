@@ -9,6 +9,7 @@ use super::until;
 use k8s_openapi::api::coordination::v1::Lease;
 use kube::api::{Api, Patch, PatchParams};
 use serde_json::json;
+use std::cell::Cell;
 use std::path::PathBuf;
 use std::process::Command;
 use std::time::Duration;
@@ -20,6 +21,19 @@ struct KilledOperator {
 
 /// The operators that tests have killed.
 static KILLED: parking_lot::Mutex<Vec<KilledOperator>> = parking_lot::Mutex::new(Vec::new());
+
+thread_local! {
+    /// The resync interval of the operators that this thread's test starts. An operator polls for
+    /// dead letters 12 times in each interval, and at most every 2 s. So with 24 s it takes the same
+    /// path as with its default, only sooner.
+    static RESYNC_SECONDS: Cell<&'static str> = const { Cell::new("24") };
+}
+
+/// Makes the current test's operators resync every 2 s, which turns their polling off. That is for
+/// tests of drift, such as a changed config or ACL, which only a resync notices.
+pub fn resync_often() {
+    RESYNC_SECONDS.set("2");
+}
 
 pub struct Operator {
     namespace: String,
@@ -135,7 +149,7 @@ impl Operator {
             command.args(["--lease-seconds", "15"]);
         }
         if !arguments.contains(&"--resync-seconds") {
-            command.args(["--resync-seconds", "2"]);
+            command.args(["--resync-seconds", RESYNC_SECONDS.get()]);
         }
         if !arguments.contains(&"--ledger-topic") {
             command.args(["--ledger-topic", &Self::ledger(namespace)]);
@@ -165,7 +179,8 @@ impl Operator {
     /// allocator.
     pub fn program() -> PathBuf {
         std::env::var_os("REDRIVE_OPERATOR")
-            .unwrap_or(env!("CARGO_BIN_EXE_redrive").into())
+            .or_else(|| std::env::var_os("CARGO_BIN_EXE_redrive"))
+            .expect("the operator's path: run the test with make or cargo")
             .into()
     }
 

@@ -2,13 +2,13 @@
 
 use super::{Kafka, Operator, Scenario, until_within};
 use futures::FutureExt;
-use redrive::kafka::admin::Admin;
-use redrive::kafka::reader::{Order, Reader};
-use redrive::kafka::record::Record;
-use redrive::kafka::{Isolation, TopicId};
-use redrive::ledger::{Ledger, LedgerEntry, LedgerError, Owned};
 use redrive_core::queue::topics::{full_spans, log_ranges};
 use redrive_core::time::now;
+use redrive_kafka::admin::Admin;
+use redrive_kafka::reader::{Order, Reader};
+use redrive_kafka::record::Record;
+use redrive_kafka::{Isolation, TopicId};
+use redrive_ledger::{Ledger, LedgerEntry, LedgerError, Owned};
 use serde_json::json;
 use std::time::Duration;
 

@@ -6,7 +6,7 @@ use super::SeededRng;
 use super::ports::free_port;
 use flate2::read::GzDecoder;
 use memchr::memmem;
-use redrive::kafka::TopicId;
+use redrive_kafka::TopicId;
 use std::collections::{BTreeMap, HashMap};
 use std::io::{self, Read};
 use std::sync::atomic::{AtomicUsize, Ordering};

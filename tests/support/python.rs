@@ -18,10 +18,7 @@ impl Python {
         let dir = super::temp_dir::create("python-");
         let mut command = Command::new(cache(&format!("tools/{environment}/bin/python")));
         command
-            .arg(format!(
-                "{}/tests/support/{script}",
-                env!("CARGO_MANIFEST_DIR")
-            ))
+            .arg(format!("{}/{script}", env!("CARGO_MANIFEST_DIR")))
             .args(arguments);
         command.env("SCRATCH", dir.path());
         let log = dir.path().join("log");

@@ -273,7 +273,7 @@ fn python() -> Command {
     let mut python = Command::new(cache("tools/confluent-kafka/bin/python"));
     python.arg("-B").arg(concat!(
         env!("CARGO_MANIFEST_DIR"),
-        "/tests/support/registry/serialize.py"
+        "/registry/serialize.py"
     ));
     python
 }

@@ -5,8 +5,8 @@ use super::proxy::{Gate, PRODUCE, Side};
 use super::{Clients, Cluster, ConsumedRecord, Kafka, Operator, WAIT_TIMEOUT, until, until_within};
 use kube::api::{DynamicObject, Patch, PatchParams};
 use kube::{Api, Client, CustomResourceExt};
-use redrive::api::{DLQReplay, DLQReplayStatus, PartitionRanges, ShareGroupDLQ, SourceStatus};
-use redrive::kafka::offset_set::OffsetSet;
+use redrive_api::{DLQReplay, DLQReplayStatus, PartitionRanges, ShareGroupDLQ, SourceStatus};
+use redrive_kafka::offset_set::OffsetSet;
 use serde_json::{Value, json};
 use std::time::Duration;
 
@@ -372,7 +372,7 @@ impl Scenario {
                 .as_ref()
                 .map(|status| status.conditions.as_slice())
                 .unwrap_or_default();
-            redrive::api::conditions::find(conditions, condition)
+            redrive_api::conditions::find(conditions, condition)
                 .is_some_and(|actual| actual.status == status)
         };
         until(&format!("{condition}={status}"), get, predicate).await
@@ -494,7 +494,7 @@ impl Scenario {
     }
 
     /// Waits for the replay's preview and returns it.
-    pub async fn until_previewed(&self, name: &str) -> redrive::api::Preview {
+    pub async fn until_previewed(&self, name: &str) -> redrive_api::Preview {
         let replay = self
             .until_replay(name, "a preview", |status| status.preview.is_some())
             .await;
@@ -506,7 +506,7 @@ impl Scenario {
 
     /// Waits until the replay has finished, and returns the reason of its `Succeeded` condition and
     /// its status.
-    pub async fn until_finished(&self, name: &str) -> (String, redrive::api::DLQReplayStatus) {
+    pub async fn until_finished(&self, name: &str) -> (String, redrive_api::DLQReplayStatus) {
         let replay = self
             .until_replay(name, "the replay to finish", |status| {
                 status.completion_time.is_some()
@@ -518,16 +518,16 @@ impl Scenario {
 }
 
 /// Returns the reason of the `Succeeded` condition.
-pub fn reason(status: &redrive::api::DLQReplayStatus) -> String {
-    let succeeded = redrive::api::conditions::find(&status.conditions, "Succeeded");
+pub fn reason(status: &redrive_api::DLQReplayStatus) -> String {
+    let succeeded = redrive_api::conditions::find(&status.conditions, "Succeeded");
     succeeded
         .map(|condition| condition.reason.clone())
         .unwrap_or_default()
 }
 
 /// Returns the message of the `Succeeded` condition.
-pub fn message(status: &redrive::api::DLQReplayStatus) -> String {
-    let succeeded = redrive::api::conditions::find(&status.conditions, "Succeeded");
+pub fn message(status: &redrive_api::DLQReplayStatus) -> String {
+    let succeeded = redrive_api::conditions::find(&status.conditions, "Succeeded");
     succeeded
         .map(|condition| condition.message.clone())
         .unwrap_or_default()

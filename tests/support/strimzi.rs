@@ -4,10 +4,10 @@
 use super::Cluster;
 use kube::api::{ApiResource, DynamicObject, GroupVersionKind, ListParams, Patch, PatchParams};
 use kube::{Api, Client, ResourceExt};
-use redrive::kafka::admin::{
+use redrive_kafka::admin::{
     Admin, AdminError, ConfigChange, ConfigNames, ConfigSource, NewTopic, Topic, TopicLookup,
 };
-use redrive::kafka::settings::Settings;
+use redrive_kafka::settings::Settings;
 use serde_json::{Value, json};
 use std::collections::BTreeMap;
 use std::sync::Arc;

@@ -5,8 +5,8 @@ use super::{Cluster, Kafka, KafkaOptions, until};
 use k8s_openapi::api::core::v1::Secret;
 use kube::Api;
 use kube::api::{Patch, PatchParams};
-use redrive::kafka::admin::Admin;
-use redrive::kafka::settings::{Credentials, Mechanism, Redacted, Sasl, Settings};
+use redrive_kafka::admin::Admin;
+use redrive_kafka::settings::{Credentials, Mechanism, Redacted, Sasl, Settings};
 use serde_json::{Value, json};
 
 const PROPERTIES: &str = "\

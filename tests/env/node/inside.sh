@@ -69,8 +69,6 @@ images() {
     install -s -t $state/programs "$programs"/{redrive,kubectl-redrive}
     REGISTRY=localhost REPOSITORY=redrive SOURCE_URL=https://git.example/redrive "$release/build.sh" $state/programs "$REDRIVE_DIST" >/dev/null
   fi
-  [ -e "$REDRIVE_CACHE/released/redrive" ] || return 0
-  "$release/image.sh" $state/released.tar localhost/redrive:released "$REDRIVE_CACHE/released/redrive" <"$release/../Dockerfile"
 }
 
 node() { # NUMBER

@@ -1,7 +1,7 @@
 #!/usr/bin/env bash
-# build.sh OUT: builds the released operator and plugin into OUT, from the commit in the file `commit`.
+# build.sh OUT TARGET: builds the released operator and plugin into OUT, from the commit in the file `commit`.
 set -euo pipefail
-out=$(mkdir -p "${1:?build.sh OUT}" && cd "$1" && pwd)
+out=$(mkdir -p "${1:?build.sh OUT TARGET}" && cd "$1" && pwd)
 cd "$(dirname "$0")/../../.."
 commit=$(cat tests/env/released/commit)
 [ "$(cat "$out/commit" 2>/dev/null)" != "$commit" ] || exit 0
@@ -16,9 +16,8 @@ source=$(mktemp -d)
 trap 'rm -rf "$source"' EXIT
 git archive "$commit" | tar -x -C "$source"
 
-# It has other versions of most dependencies, so there is no point in sharing a target directory. Few tests run these binaries,
-# so even a full run does not optimize them.
-CARGO_PROFILE_DEV_OPT_LEVEL=0 CARGO_INCREMENTAL=0 cargo build --quiet --locked --manifest-path "$source/Cargo.toml" \
-  --target-dir "$source/target" --workspace --bins
+# The intermediate files go to TARGET, so that the dependencies that both versions have are compiled once. Asking for the examples
+# selects the same features as the tests do.
+CARGO_BUILD_BUILD_DIR=$2 cargo build --quiet --locked --manifest-path "$source/Cargo.toml" --target-dir "$source/target" --bins --examples
 install "$source"/target/debug/{redrive,kubectl-redrive} "$out/"
 echo "$commit" >"$out/commit"

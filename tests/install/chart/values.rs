@@ -10,12 +10,12 @@ use serde_json::{Map, Value};
 const EFFECTS: &[(&str, &str, bool)] = &[
     (
         "image.repository=registry.example/redrive",
-        "image: \"registry.example/redrive:0.4.0\"",
+        "image: \"registry.example/redrive:0.5.0\"",
         true,
     ),
     (
         "image.repository=localhost:5000/redrive",
-        "image: \"localhost:5000/redrive:0.4.0\"",
+        "image: \"localhost:5000/redrive:0.5.0\"",
         true,
     ),
     ("image.tag=1.2.3", "image: \"redrive:1.2.3\"", true),
@@ -491,7 +491,7 @@ async fn invalid_values_are_rejected() {
         ("replica=2", schema_error),
         ("operator.leaseSeconds=1", schema_error),
         (
-            "image.repository=registry.example/redrive:0.4.0",
+            "image.repository=registry.example/redrive:0.5.0",
             "put the tag in image.tag",
         ),
         (

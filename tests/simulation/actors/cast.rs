@@ -3,14 +3,14 @@
 
 use super::consumer::Consumer;
 use super::{Actors, Kind, NOTICE_TIME, RESYNC};
-use crate::simulation::applications::framework::Framework;
-use crate::simulation::faults::outages::OffsetReset;
-use crate::simulation::kafka::log::{Log, record};
-use crate::simulation::kafka::share_group::DeadLetter;
-use crate::simulation::kafka::{GROUP, LEDGER, SOURCE};
-use crate::simulation::rng::Rng;
-use crate::simulation::system::{Millis, now, trace};
-use crate::simulation::world::World;
+use crate::applications::framework::Framework;
+use crate::faults::outages::OffsetReset;
+use crate::kafka::log::{Log, record};
+use crate::kafka::share_group::DeadLetter;
+use crate::kafka::{GROUP, LEDGER, SOURCE};
+use crate::rng::Rng;
+use crate::system::{Millis, now, trace};
+use crate::world::World;
 use kafka_protocol::records::Record;
 use redrive::kafka::config::{DLQ_ENABLED, TOPIC_NAME};
 

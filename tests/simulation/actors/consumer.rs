@@ -2,14 +2,14 @@
 //! group.
 
 use super::{Actors, Kind};
-use crate::simulation::applications::consumer::{Behavior, ConsumerApp};
-use crate::simulation::applications::framework::Framework::{self, *};
-use crate::simulation::kafka::log::record;
-use crate::simulation::kafka::share_group::{ConsumerBehavior, DeadLetter, RecordPosition};
-use crate::simulation::kafka::{DEAD_LETTERS, GROUP, Kafka, REPLAY_TOPIC, SOURCE};
-use crate::simulation::rng::Rng;
-use crate::simulation::system::{Millis, now, trace};
-use crate::simulation::world::World;
+use crate::applications::consumer::{Behavior, ConsumerApp};
+use crate::applications::framework::Framework::{self, *};
+use crate::kafka::log::record;
+use crate::kafka::share_group::{ConsumerBehavior, DeadLetter, RecordPosition};
+use crate::kafka::{DEAD_LETTERS, GROUP, Kafka, REPLAY_TOPIC, SOURCE};
+use crate::rng::Rng;
+use crate::system::{Millis, now, trace};
+use crate::world::World;
 use bytes::Bytes;
 use kafka_protocol::records::Record;
 use redrive::api::QueueKind;

@@ -1,12 +1,12 @@
 //! A user who dismisses a message in any state, and reopens it later.
 
 use super::{Actors, Kind, NOTICE_TIME};
-use crate::simulation::kafka::GROUP;
-use crate::simulation::kafka::share_group::RecordPosition;
-use crate::simulation::system::{Millis, now, trace};
-use crate::simulation::world::World;
+use crate::kafka::GROUP;
+use crate::kafka::share_group::RecordPosition;
 use crate::support::apply::merge_patch;
 use crate::support::reason;
+use crate::system::{Millis, now, trace};
+use crate::world::World;
 use redrive::api::{DLQReplay, DLQReplayStatus, replay_status};
 use serde_json::{Value, json};
 

@@ -11,12 +11,12 @@ mod views;
 use super::consumer::Consumer;
 use super::oracle::{CLOCK_MARGIN, Facts};
 use super::{Actors, ConsumerGroups, Kind, ShareGroups};
-use crate::simulation::applications::framework::Framework;
-use crate::simulation::kafka::share_group::DeadLetter;
-use crate::simulation::kafka::{DEAD_LETTERS, GROUP, Kafka, SOURCE};
-use crate::simulation::rng::Rng;
-use crate::simulation::world::World;
-use crate::simulation::{run_generated, simulate_seeds};
+use crate::applications::framework::Framework;
+use crate::kafka::share_group::DeadLetter;
+use crate::kafka::{DEAD_LETTERS, GROUP, Kafka, SOURCE};
+use crate::rng::Rng;
+use crate::world::World;
+use crate::{run_generated, simulate_seeds};
 use bytes::Bytes;
 use redrive::api::QueueKind;
 use std::ops::Range;
@@ -39,7 +39,7 @@ fn generated_histories_of_a_share_group() {
 #[test]
 fn a_few_generated_histories() {
     for kind in ["consumer_group", "share_group"] {
-        let test = format!("simulation::actors::histories::generated_histories_of_a_{kind}");
+        let test = format!("actors::histories::generated_histories_of_a_{kind}");
         simulate_seeds(&test, &(DEFAULT_SEEDS.end..DEFAULT_SEEDS.end + 2));
     }
 }

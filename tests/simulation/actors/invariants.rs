@@ -5,11 +5,11 @@ use super::consumer::Consumer;
 use super::listing::QueueListing;
 use super::oracle::{MessageOrigin, Oracle};
 use super::{Actors, Kind, NOTICE_TIME, TIMEOUT};
-use crate::simulation::kafka::REPLAY_TOPIC;
-use crate::simulation::kafka::share_group::RecordPosition;
-use crate::simulation::replays::oracle::WrittenRecord;
-use crate::simulation::system::{Millis, now, trace};
-use crate::simulation::world::World;
+use crate::kafka::REPLAY_TOPIC;
+use crate::kafka::share_group::RecordPosition;
+use crate::replays::oracle::WrittenRecord;
+use crate::system::{Millis, now, trace};
+use crate::world::World;
 use redrive::api::{DLQReplayStatus, outcome};
 use std::collections::BTreeSet;
 

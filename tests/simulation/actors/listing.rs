@@ -1,8 +1,8 @@
 //! Asks the leader which messages a queue holds, as the plugin does with a DLQQuery.
 
 use super::{Actors, Kind};
-use crate::simulation::api_server::NAMESPACE;
-use crate::simulation::world::World;
+use crate::api_server::NAMESPACE;
+use crate::world::World;
 use futures::FutureExt;
 use redrive::api::DlqRef;
 use redrive::api::dlq_query::{AnswerKey, DLQQuerySpec, Message, MessagesAnswer, Recipient};

@@ -4,11 +4,11 @@
 use super::cast::ROUTED_TOPIC;
 use super::consumer::Consumer;
 use super::dismissal::Dismissal;
-use crate::simulation::faults::outages::{OffsetReset, Outages};
-use crate::simulation::kafka::share_group::{DeadLetter, RecordPosition};
-use crate::simulation::kafka::{Kafka, OTHER_GROUP, SOURCE};
-use crate::simulation::replays::oracle::WrittenRecord;
-use crate::simulation::system::{EPOCH, Millis, now};
+use crate::faults::outages::{OffsetReset, Outages};
+use crate::kafka::share_group::{DeadLetter, RecordPosition};
+use crate::kafka::{Kafka, OTHER_GROUP, SOURCE};
+use crate::replays::oracle::WrittenRecord;
+use crate::system::{EPOCH, Millis, now};
 use std::collections::{BTreeMap, BTreeSet};
 use std::ops::Range;
 

@@ -4,10 +4,10 @@
 use super::oracle::Facts;
 use super::regressions::deploy;
 use super::{Actors, ConsumerGroups, Kind, NOTICE_TIME, ShareGroups};
-use crate::simulation::kafka::{DEAD_LETTERS, GROUP};
-use crate::simulation::rng::Rng;
-use crate::simulation::run_scripted;
-use crate::simulation::world::World;
+use crate::kafka::{DEAD_LETTERS, GROUP};
+use crate::rng::Rng;
+use crate::run_scripted;
+use crate::world::World;
 use serde_json::json;
 use std::collections::BTreeSet;
 

@@ -2,13 +2,13 @@
 
 use super::consumer::Consumer;
 use super::{Actors, Kind};
-use crate::simulation::applications::framework::Framework;
-use crate::simulation::kafka::consumer_group::{CLASSIC, ConsumerGroup};
-use crate::simulation::kafka::share_group::ConsumerBehavior;
-use crate::simulation::kafka::{GROUP, Kafka, OTHER_GROUP, REPLAY_TOPIC, SOURCE};
-use crate::simulation::rng::Rng;
-use crate::simulation::system::trace;
-use crate::simulation::world::World;
+use crate::applications::framework::Framework;
+use crate::kafka::consumer_group::{CLASSIC, ConsumerGroup};
+use crate::kafka::share_group::ConsumerBehavior;
+use crate::kafka::{GROUP, Kafka, OTHER_GROUP, REPLAY_TOPIC, SOURCE};
+use crate::rng::Rng;
+use crate::system::trace;
+use crate::world::World;
 use redrive::api::ReplayTopic;
 use serde_json::{Value, json};
 

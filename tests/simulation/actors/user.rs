@@ -4,13 +4,13 @@
 use super::consumer::Consumer;
 use super::oracle::ReplayFacts;
 use super::{Actors, Kind, NOTICE_TIME};
-use crate::simulation::api_server::kafka_spec;
-use crate::simulation::applications::framework::Framework;
-use crate::simulation::kafka::GROUP;
-use crate::simulation::system::{now, trace};
-use crate::simulation::world::World;
+use crate::api_server::kafka_spec;
+use crate::applications::framework::Framework;
+use crate::kafka::GROUP;
 use crate::support::apply::merge_patch;
 use crate::support::dead_letter_headers;
+use crate::system::{now, trace};
+use crate::world::World;
 use kube::ResourceExt;
 use redrive::api::{
     ACCEPT_LEDGER, Action, AutoReplay, AutoReplayState, ConsumerGroupDLQ, DLQReplay, ShareGroupDLQ,

@@ -1,7 +1,7 @@
 //! Stores the objects of one kind, with resource versions, finalizers, lists and watches.
 
 use super::{NAMESPACE, failure_status, time};
-use crate::simulation::system::now;
+use crate::system::now;
 use axum::body::Body;
 use bytes::Bytes;
 use futures::channel::mpsc;

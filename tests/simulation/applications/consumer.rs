@@ -2,13 +2,13 @@
 //! dead-letter topic.
 
 use super::framework::Framework;
-use crate::simulation::kafka::consumer_group::{CLASSIC, CONSUMER, ConsumerGroup};
-use crate::simulation::kafka::downstream::Call;
-use crate::simulation::kafka::share_group::{DeadLetter, RecordPosition};
-use crate::simulation::kafka::transactions::Producer;
-use crate::simulation::kafka::{DEAD_LETTERS, GROUP, Kafka, SOURCE};
-use crate::simulation::rng::Rng;
-use crate::simulation::system::{Millis, now, trace};
+use crate::kafka::consumer_group::{CLASSIC, CONSUMER, ConsumerGroup};
+use crate::kafka::downstream::Call;
+use crate::kafka::share_group::{DeadLetter, RecordPosition};
+use crate::kafka::transactions::Producer;
+use crate::kafka::{DEAD_LETTERS, GROUP, Kafka, SOURCE};
+use crate::rng::Rng;
+use crate::system::{Millis, now, trace};
 use bytes::Bytes;
 use kafka_protocol::records::Record;
 use std::collections::{BTreeMap, BTreeSet};

@@ -2,10 +2,10 @@
 
 use super::Applications;
 use super::consumer::Stall;
-use crate::simulation::faults::Fault;
-use crate::simulation::kafka::{GROUP, SOURCE};
-use crate::simulation::system::{Millis, now, trace};
-use crate::simulation::world::World;
+use crate::faults::Fault;
+use crate::kafka::{GROUP, SOURCE};
+use crate::system::{Millis, now, trace};
+use crate::world::World;
 
 pub const ALL: &[Fault<Applications>] = &[
     ("a consumer gets stuck", World::block_consumer),

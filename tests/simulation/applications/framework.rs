@@ -1,10 +1,10 @@
 //! What each framework writes, and when it commits. It does not use Redrive's presets, so that it
 //! can contradict them.
 
-use crate::simulation::kafka::headers;
-use crate::simulation::kafka::share_group::RecordPosition;
-use crate::simulation::kafka::wire::text;
-use crate::simulation::system::{EPOCH, Millis, now};
+use crate::kafka::headers;
+use crate::kafka::share_group::RecordPosition;
+use crate::kafka::wire::text;
+use crate::system::{EPOCH, Millis, now};
 use bytes::Bytes;
 use kafka_protocol::records::Record;
 use serde_json::{Value, json};
@@ -114,7 +114,7 @@ impl Framework {
         topic: &str,
         source: RecordPosition,
     ) -> Record {
-        let mut record = crate::simulation::kafka::log::record(failed.value.clone(), now());
+        let mut record = crate::kafka::log::record(failed.value.clone(), now());
         record.timestamp = if self.commits_first() {
             failed.timestamp
         } else {

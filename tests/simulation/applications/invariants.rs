@@ -3,11 +3,11 @@
 
 use super::consumer::ConsumerApp;
 use super::{Applications, OWN_HEADER};
-use crate::simulation::kafka::share_group::{DeadLetter, RecordPosition};
-use crate::simulation::kafka::{Kafka, SOURCE};
-use crate::simulation::replays::oracle::WrittenRecord;
-use crate::simulation::system::{Millis, now, trace};
-use crate::simulation::world::World;
+use crate::kafka::share_group::{DeadLetter, RecordPosition};
+use crate::kafka::{Kafka, SOURCE};
+use crate::replays::oracle::WrittenRecord;
+use crate::system::{Millis, now, trace};
+use crate::world::World;
 use kube::ResourceExt;
 use redrive::api::outcome::{self, Reason};
 use redrive::api::{DLQReplay, Progress, SettlementStrength, Strategy, conditions};

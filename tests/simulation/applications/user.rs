@@ -1,10 +1,10 @@
 //! The simulated user, who replays an application's dead letters.
 
 use super::Applications;
-use crate::simulation::kafka::{GROUP, SOURCE};
-use crate::simulation::system::trace;
-use crate::simulation::world::World;
+use crate::kafka::{GROUP, SOURCE};
 use crate::support::apply::merge_patch;
+use crate::system::trace;
+use crate::world::World;
 use redrive::api::DLQReplay;
 use redrive::api::outcome::{self, Reason};
 use serde_json::{Value, json};

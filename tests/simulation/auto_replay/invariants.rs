@@ -2,11 +2,11 @@
 //! message has a unique value.
 
 use super::AutoReplays;
-use crate::simulation::kafka::wire;
-use crate::simulation::kafka::{GROUP, SOURCE};
-use crate::simulation::replays::oracle::WrittenRecord;
-use crate::simulation::system::{Millis, now, trace};
-use crate::simulation::world::World;
+use crate::kafka::wire;
+use crate::kafka::{GROUP, SOURCE};
+use crate::replays::oracle::WrittenRecord;
+use crate::system::{Millis, now, trace};
+use crate::world::World;
 use bytes::Bytes;
 use kube::ResourceExt;
 use redrive::api::outcome;

@@ -3,12 +3,12 @@
 
 use super::MINUTE;
 use super::service::Service;
-use crate::install::alerts::{promtool, rule_file};
-use crate::simulation::operators::Operators;
-use crate::simulation::rng::Rng;
-use crate::simulation::system::{EPOCH, now};
-use crate::simulation::world::{Workload, World};
-use crate::simulation::{SeedResult, VIOLATION, run_if_child, seeds_or};
+use crate::operators::Operators;
+use crate::rng::Rng;
+use crate::support::prometheus::{promtool, rule_file};
+use crate::system::{EPOCH, now};
+use crate::world::{Workload, World};
+use crate::{SeedResult, VIOLATION, run_if_child, seeds_or};
 use serde_json::{Value, json};
 use std::collections::BTreeMap;
 

@@ -2,13 +2,13 @@
 
 use super::MINUTE;
 use super::service::{Client, Service};
-use crate::simulation::kafka::GROUP;
-use crate::simulation::kafka::configs::LOCK_DURATION;
-use crate::simulation::kafka::downstream::Downstream;
-use crate::simulation::kafka::share_group::workers::Workers;
-use crate::simulation::rng::Rng;
-use crate::simulation::system::{Millis, now};
-use crate::simulation::world::World;
+use crate::kafka::GROUP;
+use crate::kafka::configs::LOCK_DURATION;
+use crate::kafka::downstream::Downstream;
+use crate::kafka::share_group::workers::Workers;
+use crate::rng::Rng;
+use crate::system::{Millis, now};
+use crate::world::World;
 use redrive::api::{DLQReplay, replay_status};
 use serde_json::json;
 use std::ops::Range;

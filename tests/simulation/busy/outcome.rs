@@ -1,8 +1,8 @@
 //! Judges a scenario by what the consumer processed.
 
 use super::service::{Fails, Service};
-use crate::simulation::system::Millis;
-use crate::simulation::world::World;
+use crate::system::Millis;
+use crate::world::World;
 use std::collections::BTreeMap;
 
 /// The first failure, and one for each of the default attempts.

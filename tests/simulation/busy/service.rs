@@ -1,20 +1,20 @@
 //! A producer with skewed keys, and a consumer that fails some of its records.
 
 use super::{MINUTE, alerts};
-use crate::simulation::actors::consumer::Consumer;
-use crate::simulation::api_server::kafka_spec;
-use crate::simulation::applications::consumer::ConsumerApp;
-use crate::simulation::applications::framework::Framework;
-use crate::simulation::faults::Fault;
-use crate::simulation::kafka::configs::{DELIVERY_COUNT_LIMIT, LOCK_DURATION};
-use crate::simulation::kafka::log::record;
-use crate::simulation::kafka::share_group::workers::{DEFAULT_DELIVERY_LIMIT, DEFAULT_LOCK};
-use crate::simulation::kafka::{DEAD_LETTERS, GROUP, Kafka, REPLAY_TOPIC, SOURCE};
-use crate::simulation::operators::{Operators, all_controllers};
-use crate::simulation::rng::Rng;
-use crate::simulation::system::{EPOCH, Millis, now, trace};
-use crate::simulation::world::{Workload, World};
+use crate::actors::consumer::Consumer;
+use crate::api_server::kafka_spec;
+use crate::applications::consumer::ConsumerApp;
+use crate::applications::framework::Framework;
+use crate::faults::Fault;
+use crate::kafka::configs::{DELIVERY_COUNT_LIMIT, LOCK_DURATION};
+use crate::kafka::log::record;
+use crate::kafka::share_group::workers::{DEFAULT_DELIVERY_LIMIT, DEFAULT_LOCK};
+use crate::kafka::{DEAD_LETTERS, GROUP, Kafka, REPLAY_TOPIC, SOURCE};
+use crate::operators::{Operators, all_controllers};
+use crate::rng::Rng;
 use crate::support::apply::merge_patch;
+use crate::system::{EPOCH, Millis, now, trace};
+use crate::world::{Workload, World};
 use bytes::Bytes;
 use kafka_protocol::messages::ApiKey;
 use kafka_protocol::records::Record;
@@ -135,7 +135,7 @@ impl Service {
 }
 
 impl Workload for Service {
-    const TEST_NAME: &str = "simulation::busy";
+    const TEST_NAME: &str = "busy";
     const DEFAULT_SEEDS: Range<u64> = 0..1;
     const EXPECTED_OUTCOMES: &[&str] = &[];
     const FAULTS: &[Fault<Self>] = &[];

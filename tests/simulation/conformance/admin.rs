@@ -1,8 +1,8 @@
 //! Compares the topic and config requests that the ShareGroupDLQ controller uses.
 
 use super::pair::{BrokerResult, Pair, Side, to_result};
-use crate::simulation::kafka::configs::{DELIVERY_COUNT_LIMIT, Resource};
-use crate::simulation::kafka::wire::text;
+use crate::kafka::configs::{DELIVERY_COUNT_LIMIT, Resource};
+use crate::kafka::wire::text;
 use kafka_protocol::ResponseError::*;
 use kafka_protocol::messages::*;
 use redrive::kafka::config::{COPY_RECORD, DLQ_ENABLED, RETENTION};

@@ -3,13 +3,13 @@
 
 use super::begin;
 use super::pair::{BrokerResult, Pair, Side, to_result};
-use crate::simulation::applications::consumer::{Behavior, ConsumerApp};
-use crate::simulation::applications::framework::Framework;
-use crate::simulation::kafka::consumer_group::{CLASSIC, CONSUMER};
-use crate::simulation::kafka::wire::text;
-use crate::simulation::kafka::{GROUP, SOURCE};
-use crate::simulation::rng::Rng;
-use crate::simulation::system;
+use crate::applications::consumer::{Behavior, ConsumerApp};
+use crate::applications::framework::Framework;
+use crate::kafka::consumer_group::{CLASSIC, CONSUMER};
+use crate::kafka::wire::text;
+use crate::kafka::{GROUP, SOURCE};
+use crate::rng::Rng;
+use crate::system;
 use bytes::{Buf, Bytes};
 use kafka_protocol::messages::*;
 use kafka_protocol::protocol::Decodable;

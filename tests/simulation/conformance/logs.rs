@@ -2,7 +2,7 @@
 
 use super::begin;
 use super::pair::{BrokerResult, Pair, Side, fetched};
-use crate::simulation::kafka::SOURCE;
+use crate::kafka::SOURCE;
 use crate::support::{Kafka, KafkaOptions};
 use kafka_protocol::ResponseError::*;
 use serde_json::json;

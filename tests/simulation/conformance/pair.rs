@@ -1,12 +1,12 @@
 //! Pairs the model with a real broker: each request goes to both, and their responses must agree.
 
-use crate::simulation::kafka::log::{encode, record};
-use crate::simulation::kafka::transactions::Producer;
-use crate::simulation::kafka::wire::{text, with_size_prefix};
-use crate::simulation::kafka::{Kafka as Model, SOURCE};
-use crate::simulation::rng::Rng;
-use crate::simulation::system::{EPOCH, Millis};
+use crate::kafka::log::{encode, record};
+use crate::kafka::transactions::Producer;
+use crate::kafka::wire::{text, with_size_prefix};
+use crate::kafka::{Kafka as Model, SOURCE};
+use crate::rng::Rng;
 use crate::support::{Kafka, until};
+use crate::system::{EPOCH, Millis};
 use bytes::{Bytes, BytesMut};
 use kafka_protocol::ResponseError::{self, *};
 use kafka_protocol::messages::*;

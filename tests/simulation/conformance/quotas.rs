@@ -3,7 +3,7 @@
 
 use super::begin;
 use super::pair::{BrokerResult, Pair, Side, to_result};
-use crate::simulation::kafka::wire::{Quota, text};
+use crate::kafka::wire::{Quota, text};
 use crate::support::until;
 use kafka_protocol::messages::alter_client_quotas_request::{EntityData, EntryData, OpData};
 use kafka_protocol::messages::*;

@@ -2,9 +2,9 @@
 
 use super::begin;
 use super::pair::{BrokerResult, Pair};
-use crate::simulation::kafka::configs::LOCK_DURATION;
-use crate::simulation::kafka::share_group::{ConsumerBehavior, DELIVERY_LIMIT};
-use crate::simulation::kafka::{DEAD_LETTERS, GROUP, SOURCE};
+use crate::kafka::configs::LOCK_DURATION;
+use crate::kafka::share_group::{ConsumerBehavior, DELIVERY_LIMIT};
+use crate::kafka::{DEAD_LETTERS, GROUP, SOURCE};
 use crate::support::until;
 use kafka_protocol::records::Record;
 use redrive::kafka::admin::Admin;

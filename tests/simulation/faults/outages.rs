@@ -1,8 +1,8 @@
 //! Records when faults kept the operators from watching Kafka, and decides from that whether
 //! Redrive can have missed an offset reset. See "Offset resets" in docs/design/simulation.md.
 
-use crate::simulation::replays::oracle::WrittenRecord;
-use crate::simulation::system::{Millis, now};
+use crate::replays::oracle::WrittenRecord;
+use crate::system::{Millis, now};
 use kube::ResourceExt;
 use redrive::api::DLQReplay;
 use std::collections::BTreeSet;

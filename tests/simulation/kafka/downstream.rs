@@ -1,6 +1,6 @@
 //! A service that consumers call, and that can be overloaded.
 
-use crate::simulation::system::Millis;
+use crate::system::Millis;
 
 /// A caller gives up after this time, but its request is still served.
 const TIMEOUT: Millis = 2000;

@@ -1,7 +1,7 @@
 //! The log of one partition: its record batches and its leader's producer state (KIP-98).
 
 use super::transactions::Producer;
-use crate::simulation::system::{EPOCH, Millis};
+use crate::system::{EPOCH, Millis};
 use bytes::{Bytes, BytesMut};
 use kafka_protocol::ResponseError;
 use kafka_protocol::records::{

@@ -3,7 +3,7 @@
 
 use super::Kafka;
 use super::wire::text;
-use crate::simulation::system::Millis;
+use crate::system::Millis;
 use kafka_protocol::ResponseError::{
     self, ConcurrentTransactions, InvalidTxnState, ProducerFenced,
 };

@@ -5,10 +5,10 @@
 use super::round::deletes_topic;
 use super::user::INVALID_LIMIT;
 use super::{Queues, is_deleted, ready, topic_of, wins_conflict};
-use crate::simulation::kafka::GROUP;
-use crate::simulation::kafka::configs::Resource;
-use crate::simulation::system::trace;
-use crate::simulation::world::World;
+use crate::kafka::GROUP;
+use crate::kafka::configs::Resource;
+use crate::system::trace;
+use crate::world::World;
 use kube::ResourceExt;
 use redrive::api::{DeletionPolicy, ShareGroupDLQ, TopicOrigin};
 use redrive::kafka::config::{COPY_RECORD, DLQ_ENABLED, TOPIC_NAME};

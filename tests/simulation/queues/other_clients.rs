@@ -1,10 +1,10 @@
 //! Other Kafka clients, which change topics and configs without the operator's knowledge.
 
 use super::{GROUPS, Queues, TOPICS};
-use crate::simulation::kafka::configs::{Configs, DELIVERY_COUNT_LIMIT, SEGMENT_BYTES};
-use crate::simulation::rng::Rng;
-use crate::simulation::system::{now, trace};
-use crate::simulation::world::World;
+use crate::kafka::configs::{Configs, DELIVERY_COUNT_LIMIT, SEGMENT_BYTES};
+use crate::rng::Rng;
+use crate::system::{now, trace};
+use crate::world::World;
 use redrive::kafka::config::{COPY_RECORD, DLQ_ENABLED, RETENTION, TOPIC_NAME};
 
 const TOPIC_DRIFT: [(&str, &str); 2] = [(DLQ_ENABLED, "false"), (RETENTION, "2419200000")];

@@ -2,9 +2,9 @@
 
 use super::round::deletes_topic;
 use super::{Queues, is_deleted, topic_of, wins_conflict};
-use crate::simulation::kafka::configs::{Resource, SEGMENT_BYTES};
-use crate::simulation::kafka::{AdminChange, LEDGER, ModelTopic};
-use crate::simulation::world::World;
+use crate::kafka::configs::{Resource, SEGMENT_BYTES};
+use crate::kafka::{AdminChange, LEDGER, ModelTopic};
+use crate::world::World;
 use kube::ResourceExt;
 use redrive::api::ShareGroupDLQ;
 use redrive::kafka::config::TOPIC_NAME;

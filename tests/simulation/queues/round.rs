@@ -2,10 +2,10 @@
 //! operator may act on any of them.
 
 use super::{is_deleted, topic_of};
-use crate::simulation::api_server::ApiServer;
-use crate::simulation::kafka::Kafka;
-use crate::simulation::kafka::configs::Configs;
-use crate::simulation::system::{Millis, now};
+use crate::api_server::ApiServer;
+use crate::kafka::Kafka;
+use crate::kafka::configs::Configs;
+use crate::system::{Millis, now};
 use kube::ResourceExt;
 use redrive::api::{DeletionPolicy, ORPHAN, ShareGroupDLQ};
 use redrive::kafka::config::TOPIC_NAME;

@@ -2,11 +2,11 @@
 //! group or topic.
 
 use super::{GROUPS, Queues, TOPICS, is_deleted};
-use crate::simulation::api_server::kafka_spec;
-use crate::simulation::kafka::configs::{Configs, DELIVERY_COUNT_LIMIT};
-use crate::simulation::rng::Rng;
-use crate::simulation::system::{now, trace};
-use crate::simulation::world::World;
+use crate::api_server::kafka_spec;
+use crate::kafka::configs::{Configs, DELIVERY_COUNT_LIMIT};
+use crate::rng::Rng;
+use crate::system::{now, trace};
+use crate::world::World;
 use kube::ResourceExt;
 use redrive::api::CreatePolicy::{Always, FollowBroker, Never};
 use redrive::api::DeletionPolicy::{Delete, Retain};

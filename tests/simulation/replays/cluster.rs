@@ -1,14 +1,14 @@
 //! Builds the cluster that a run starts with: its dead letters, and the replay that may have come
 //! before.
 
-use crate::simulation::kafka::log::record;
-use crate::simulation::kafka::share_group::ConsumerBehavior::{
+use crate::kafka::log::record;
+use crate::kafka::share_group::ConsumerBehavior::{
     Accepts, AcceptsLate, Hangs, Random, Rejects, Releases,
 };
-use crate::simulation::kafka::share_group::{DeadLetter, RecordPosition};
-use crate::simulation::kafka::{ARCHIVE, DEAD_LETTERS, GROUP, Kafka, LEDGER, OTHER_GROUP, SOURCE};
-use crate::simulation::rng::Rng;
-use crate::simulation::system::{self, EPOCH, Millis, now, trace};
+use crate::kafka::share_group::{DeadLetter, RecordPosition};
+use crate::kafka::{ARCHIVE, DEAD_LETTERS, GROUP, Kafka, LEDGER, OTHER_GROUP, SOURCE};
+use crate::rng::Rng;
+use crate::system::{self, EPOCH, Millis, now, trace};
 use kafka_protocol::records::Record;
 use redrive::kafka::TopicPartition;
 use redrive::kafka::config::CLEANUP;

@@ -4,10 +4,10 @@
 use super::Replays;
 use super::messages::Messages;
 use super::oracle::WrittenRecord;
-use crate::simulation::api_server::NAMESPACE;
-use crate::simulation::kafka::{DEAD_LETTERS, GROUP, NEW_VALUE_MARK, RULE_MARK, SOURCE};
-use crate::simulation::system::trace;
-use crate::simulation::world::World;
+use crate::api_server::NAMESPACE;
+use crate::kafka::{DEAD_LETTERS, GROUP, NEW_VALUE_MARK, RULE_MARK, SOURCE};
+use crate::system::trace;
+use crate::world::World;
 use redrive::api::dlq_query::NewValue;
 use redrive::ledger::Start;
 use redrive_core::payload::edit::queue_name;

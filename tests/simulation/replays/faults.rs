@@ -1,12 +1,12 @@
 //! The faults that only the replay workload injects.
 
 use super::Replays;
-use crate::simulation::faults::Fault;
-use crate::simulation::faults::outages::OffsetReset;
-use crate::simulation::kafka::share_group::RecordPosition;
-use crate::simulation::kafka::{ARCHIVE, DEAD_LETTERS, LEDGER, SOURCE};
-use crate::simulation::system::{Millis, now, trace};
-use crate::simulation::world::World;
+use crate::faults::Fault;
+use crate::faults::outages::OffsetReset;
+use crate::kafka::share_group::RecordPosition;
+use crate::kafka::{ARCHIVE, DEAD_LETTERS, LEDGER, SOURCE};
+use crate::system::{Millis, now, trace};
+use crate::world::World;
 use redrive::kafka::config::DLQ_ENABLED;
 use std::collections::BTreeSet;
 

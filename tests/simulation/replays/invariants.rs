@@ -2,9 +2,9 @@
 //! message starts with the name that docs/design/simulation.md gives the invariant.
 
 use super::oracle::{DeadLetters, WrittenRecord};
-use crate::simulation::kafka::share_group::RecordPosition;
-use crate::simulation::kafka::{DEAD_LETTERS, Kafka, LEDGER, SOURCE};
-use crate::simulation::system::{Millis, now, trace};
+use crate::kafka::share_group::RecordPosition;
+use crate::kafka::{DEAD_LETTERS, Kafka, LEDGER, SOURCE};
+use crate::system::{Millis, now, trace};
 use kube::ResourceExt;
 use redrive::api::outcome::{self, Reason};
 use redrive::api::{DLQReplay, DLQReplayStatus, PartitionRanges, Preview, Progress, Tolerance};

@@ -4,9 +4,9 @@
 use super::messages::{Messages, SentRecord};
 use super::oracle::DeadLetters;
 use super::user::User;
-use crate::simulation::kafka::share_group::{DeadLetter, RecordPosition};
-use crate::simulation::kafka::{DEAD_LETTERS, LEDGER, SOURCE};
-use crate::simulation::system::trace;
+use crate::kafka::share_group::{DeadLetter, RecordPosition};
+use crate::kafka::{DEAD_LETTERS, LEDGER, SOURCE};
+use crate::system::trace;
 use redrive::api::DLQReplay;
 use redrive::ledger::{Start, Unconfirmed};
 use redrive_core::backlog::OpenMessages;

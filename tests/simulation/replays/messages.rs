@@ -2,9 +2,9 @@
 //! without the ledger.
 
 use super::cluster::EarlierSend;
-use crate::simulation::kafka::share_group::{DeadLetter, RecordPosition, ShareGroup};
-use crate::simulation::kafka::{DEAD_LETTERS, GROUP, Kafka, SOURCE};
-use crate::simulation::system::Millis;
+use crate::kafka::share_group::{DeadLetter, RecordPosition, ShareGroup};
+use crate::kafka::{DEAD_LETTERS, GROUP, Kafka, SOURCE};
+use crate::system::Millis;
 use bytes::Bytes;
 use redrive::ledger::{Dismissed, Uncertain, Unconfirmed};
 

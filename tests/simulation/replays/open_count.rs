@@ -4,11 +4,11 @@
 use super::Replays;
 use super::message_invariants::check_open_count;
 use super::messages::Messages;
-use crate::simulation::api_server::NAMESPACE;
-use crate::simulation::kafka::share_group::DeadLetter;
-use crate::simulation::kafka::{DEAD_LETTERS, Kafka, LEDGER, OTHER_GROUP};
-use crate::simulation::system::trace;
-use crate::simulation::world::World;
+use crate::api_server::NAMESPACE;
+use crate::kafka::share_group::DeadLetter;
+use crate::kafka::{DEAD_LETTERS, Kafka, LEDGER, OTHER_GROUP};
+use crate::system::trace;
+use crate::world::World;
 use futures::FutureExt;
 use redrive::api::ShareGroupDLQ;
 use redrive::controllers::context::Context;

@@ -2,11 +2,11 @@
 //! topics.
 
 use super::cluster::EARLIER_REPLAY;
-use crate::simulation::kafka::log::Origin;
-use crate::simulation::kafka::share_group::{DeadLetter, RecordPosition};
-use crate::simulation::kafka::wire::text;
-use crate::simulation::kafka::{Kafka, LEDGER, unedited};
-use crate::simulation::system::Millis;
+use crate::kafka::log::Origin;
+use crate::kafka::share_group::{DeadLetter, RecordPosition};
+use crate::kafka::wire::text;
+use crate::kafka::{Kafka, LEDGER, unedited};
+use crate::system::Millis;
 use bytes::Bytes;
 use kafka_protocol::records::Record;
 use redrive::kafka::Coordinates;

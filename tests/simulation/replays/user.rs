@@ -3,10 +3,10 @@
 
 use super::Replays;
 use super::invariants::reason;
-use crate::simulation::kafka::{ARCHIVE, GROUP, OTHER_GROUP};
-use crate::simulation::rng::Rng;
-use crate::simulation::system::{Millis, now, trace};
-use crate::simulation::world::World;
+use crate::kafka::{ARCHIVE, GROUP, OTHER_GROUP};
+use crate::rng::Rng;
+use crate::system::{Millis, now, trace};
+use crate::world::World;
 use kube::ResourceExt;
 use redrive::api::outcome::Reason;
 use redrive::api::{Action, DLQReplay, conditions};

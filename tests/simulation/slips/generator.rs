@@ -4,7 +4,7 @@
 use super::manifest::Manifest;
 use super::setups::{FORMER_TOPIC, NEIGHBOR_DEAD_LETTERS, NEIGHBOR_SOURCE, Setup, Sharing};
 use super::writers::*;
-use crate::simulation::kafka::SOURCE;
+use crate::kafka::SOURCE;
 use redrive::api::{DeadLetterFormat, QueueKind};
 use serde_json::{Value, json};
 use std::fmt;

@@ -8,14 +8,14 @@ use super::service::{GroupService, PARTITIONS, ShareService, Subscription, ensur
 use super::setups::*;
 use super::strangers::{STRANGER_QUEUE, write_to_similar_topics};
 use super::writers::FailureWriter;
-use crate::simulation::applications::framework::Framework;
-use crate::simulation::faults::Fault;
-use crate::simulation::kafka::share_group::ConsumerBehavior;
-use crate::simulation::kafka::{DEAD_LETTERS, GROUP, Kafka, SOURCE};
-use crate::simulation::operators::{Operators, all_controllers};
-use crate::simulation::rng::Rng;
-use crate::simulation::system::{self, Millis, now, trace};
-use crate::simulation::world::{Workload, World};
+use crate::applications::framework::Framework;
+use crate::faults::Fault;
+use crate::kafka::share_group::ConsumerBehavior;
+use crate::kafka::{DEAD_LETTERS, GROUP, Kafka, SOURCE};
+use crate::operators::{Operators, all_controllers};
+use crate::rng::Rng;
+use crate::system::{self, Millis, now, trace};
+use crate::world::{Workload, World};
 use kafka_protocol::messages::ApiKey;
 use redrive::api::{
     ConsumerGroupDLQ, DLQReplay, QueueKind, QueueResource, ShareGroupDLQ, ShareGroupDLQStatus,

@@ -4,9 +4,9 @@
 use super::evidence::ExpectedReport;
 use super::incident::Incident;
 use super::setups::{Setup, Sharing};
-use crate::simulation::VIOLATION;
-use crate::simulation::system::trace;
-use crate::simulation::world::World;
+use crate::VIOLATION;
+use crate::system::trace;
+use crate::world::World;
 use redrive::api::{Condition, ShareGroupDLQStatus};
 use std::collections::BTreeSet;
 use std::fmt::Display;

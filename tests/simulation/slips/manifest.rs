@@ -1,6 +1,6 @@
 //! A queue's manifest, and the rules by which the API server would refuse it.
 
-use crate::simulation::api_server::kafka_spec;
+use crate::api_server::kafka_spec;
 use crate::support::apply::merge_patch;
 use redrive::api::{ConsumerGroupDLQSpec, DeadLetterFormat, QueueKind, ShareGroupDLQSpec};
 use serde_json::{Value, json};

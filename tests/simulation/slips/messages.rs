@@ -1,9 +1,9 @@
 //! The messages that the producers write, and the consumers' log of what became of each.
 
-use crate::simulation::kafka::log::record;
-use crate::simulation::kafka::wire::text;
-use crate::simulation::kafka::{Kafka, SOURCE};
-use crate::simulation::system::{now, trace};
+use crate::kafka::log::record;
+use crate::kafka::wire::text;
+use crate::kafka::{Kafka, SOURCE};
+use crate::system::{now, trace};
 use bytes::Bytes;
 use kafka_protocol::records::Record;
 use serde_json::Value;

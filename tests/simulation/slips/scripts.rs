@@ -5,8 +5,8 @@ use super::generator::Slip;
 use super::incident::{Incident, RESYNC};
 use super::manifest::DELAY_SECONDS;
 use super::setups::Quirk;
-use crate::simulation::system::{Millis, now, trace};
-use crate::simulation::world::World;
+use crate::system::{Millis, now, trace};
+use crate::world::World;
 
 /// The time in which automatic replay sends whatever it is willing to send.
 const TWO_RUNS: Millis = 2 * DELAY_SECONDS * 1000 + 2000;

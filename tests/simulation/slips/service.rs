@@ -2,10 +2,10 @@
 
 use super::messages::MessageLog;
 use super::writers::{CopyStyle, FailedRecord, FailureWriter, SourcePosition};
-use crate::simulation::kafka::consumer_group::{CLASSIC, ConsumerGroup};
-use crate::simulation::kafka::share_group::RecordPosition;
-use crate::simulation::kafka::{GROUP, Kafka, SOURCE};
-use crate::simulation::system::{Millis, now, trace};
+use crate::kafka::consumer_group::{CLASSIC, ConsumerGroup};
+use crate::kafka::share_group::RecordPosition;
+use crate::kafka::{GROUP, Kafka, SOURCE};
+use crate::system::{Millis, now, trace};
 use kafka_protocol::records::Record;
 use std::collections::{BTreeMap, BTreeSet, VecDeque};
 

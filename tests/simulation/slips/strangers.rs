@@ -3,11 +3,11 @@
 use super::incident::{Incident, RESYNC};
 use super::service::ensure_topic;
 use super::setups::NEIGHBOR_DEAD_LETTERS;
-use crate::simulation::api_server::kafka_spec;
-use crate::simulation::kafka::log::record;
-use crate::simulation::kafka::{Kafka, OTHER_GROUP, TopicFault};
-use crate::simulation::system::{Millis, now};
-use crate::simulation::world::World;
+use crate::api_server::kafka_spec;
+use crate::kafka::log::record;
+use crate::kafka::{Kafka, OTHER_GROUP, TopicFault};
+use crate::system::{Millis, now};
+use crate::world::World;
 use redrive::api::ConsumerGroupDLQ;
 use serde_json::json;
 

@@ -1,9 +1,9 @@
 //! What each kind of application writes for a record that failed.
 
-use crate::simulation::applications::framework::Framework;
-use crate::simulation::kafka::log::record;
-use crate::simulation::kafka::wire::text;
-use crate::simulation::system::now;
+use crate::applications::framework::Framework;
+use crate::kafka::log::record;
+use crate::kafka::wire::text;
+use crate::system::now;
 use base64::{Engine, prelude::BASE64_STANDARD};
 use bytes::Bytes;
 use kafka_protocol::records::Record;

@@ -1,7 +1,7 @@
 //! Produces orders at a steady rate.
 
 use super::worker::Worker;
-use crate::support::SeededRng;
+use crate::SeededRng;
 use parking_lot::Mutex;
 use rdkafka::ClientConfig;
 use rdkafka::producer::{FutureProducer, FutureRecord};

@@ -1,17 +1,17 @@
 //! Fixed histories that pass a limit, or whose timing the generator does not produce.
 
 use super::{ExpectedState, History, NextDelivery};
-use crate::simulation::actors::cast::ROUTED_TOPIC;
-use crate::simulation::actors::oracle::Facts;
-use crate::simulation::actors::{Actors, ConsumerGroups, Kind, NOTICE_TIME, ShareGroups};
-use crate::simulation::kafka::consumer_group::CONSUMER;
-use crate::simulation::kafka::log::{Log, record};
-use crate::simulation::kafka::{DEAD_LETTERS, GROUP, LEDGER, SOURCE};
-use crate::simulation::rng::Rng;
-use crate::simulation::run_scripted;
-use crate::simulation::system::now;
-use crate::simulation::world::World;
+use crate::actors::cast::ROUTED_TOPIC;
+use crate::actors::oracle::Facts;
+use crate::actors::{Actors, ConsumerGroups, Kind, NOTICE_TIME, ShareGroups};
+use crate::kafka::consumer_group::CONSUMER;
+use crate::kafka::log::{Log, record};
+use crate::kafka::{DEAD_LETTERS, GROUP, LEDGER, SOURCE};
+use crate::rng::Rng;
+use crate::run_scripted;
 use crate::support::reason;
+use crate::system::now;
+use crate::world::World;
 use kafka_protocol::records::Record;
 use kube::ResourceExt;
 use redrive::api::{ACCEPT_LEDGER, DLQReplayStatus};

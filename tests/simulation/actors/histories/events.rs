@@ -1,15 +1,15 @@
 //! Each event acts on the world, and says what that means for the model.
 
 use super::{ExpectedMessage, ExpectedState, History, NextDelivery};
-use crate::simulation::actors::user::is_finished;
-use crate::simulation::actors::{Kind, NOTICE_TIME};
-use crate::simulation::kafka::log::record;
-use crate::simulation::kafka::share_group::DeadLetter;
-use crate::simulation::kafka::{DEAD_LETTERS, GROUP, SOURCE};
-use crate::simulation::system::{now, trace};
-use crate::simulation::world::World;
+use crate::actors::user::is_finished;
+use crate::actors::{Kind, NOTICE_TIME};
+use crate::kafka::log::record;
+use crate::kafka::share_group::DeadLetter;
+use crate::kafka::{DEAD_LETTERS, GROUP, SOURCE};
 use crate::support::apply::merge_patch;
 use crate::support::reason;
+use crate::system::{now, trace};
+use crate::world::World;
 use kafka_protocol::records::Record;
 use redrive::api::{DLQReplay, DLQReplayStatus};
 use serde_json::{Value, json};

@@ -2,18 +2,18 @@
 //! because a queue counts them apart until a replay has recorded what its search found.
 
 use super::{ExpectedMessage, ExpectedState, History, NextDelivery, PARTITIONS};
-use crate::simulation::actors::oracle::Facts;
-use crate::simulation::actors::user::is_finished;
-use crate::simulation::actors::{Actors, ConsumerGroups};
-use crate::simulation::applications::framework::Framework;
-use crate::simulation::kafka::log::record;
-use crate::simulation::kafka::transactions::Producer;
-use crate::simulation::kafka::{GROUP, SOURCE};
-use crate::simulation::rng::Rng;
-use crate::simulation::run_generated;
-use crate::simulation::system::{now, trace};
-use crate::simulation::world::World;
+use crate::actors::oracle::Facts;
+use crate::actors::user::is_finished;
+use crate::actors::{Actors, ConsumerGroups};
+use crate::applications::framework::Framework;
+use crate::kafka::log::record;
+use crate::kafka::transactions::Producer;
+use crate::kafka::{GROUP, SOURCE};
+use crate::rng::Rng;
+use crate::run_generated;
 use crate::support::reason;
+use crate::system::{now, trace};
+use crate::world::World;
 use redrive::api::{CommitOrder, CopyFidelity};
 use serde_json::json;
 

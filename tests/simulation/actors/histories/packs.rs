@@ -2,13 +2,13 @@
 //! The model knows nothing of packs, so they must change no view.
 
 use super::{History, PARTITIONS};
-use crate::simulation::actors::oracle::Facts;
-use crate::simulation::actors::{Actors, ConsumerGroups, Kind, NOTICE_TIME, ShareGroups};
-use crate::simulation::kafka::{GROUP, LEDGER, SOURCE};
-use crate::simulation::rng::Rng;
-use crate::simulation::run_generated;
-use crate::simulation::system::trace;
-use crate::simulation::world::World;
+use crate::actors::oracle::Facts;
+use crate::actors::{Actors, ConsumerGroups, Kind, NOTICE_TIME, ShareGroups};
+use crate::kafka::{GROUP, LEDGER, SOURCE};
+use crate::rng::Rng;
+use crate::run_generated;
+use crate::system::trace;
+use crate::world::World;
 use redrive::ledger::{Digest, Pack, Start};
 use std::ops::Range;
 

@@ -2,12 +2,12 @@
 //! need no record.
 
 use super::History;
-use crate::simulation::actors::ConsumerGroups;
-use crate::simulation::actors::oracle::Facts;
-use crate::simulation::kafka::log::record;
-use crate::simulation::kafka::{DEAD_LETTERS, SOURCE};
-use crate::simulation::run_scripted;
-use crate::simulation::system::{self, now};
+use crate::actors::ConsumerGroups;
+use crate::actors::oracle::Facts;
+use crate::kafka::log::record;
+use crate::kafka::{DEAD_LETTERS, SOURCE};
+use crate::run_scripted;
+use crate::system::{self, now};
 use serde_json::{Value, json};
 
 const HOUR: i64 = 3_600_000;

@@ -1,8 +1,8 @@
 //! Compares the status, the counts, the causes, the lists and a preview with the model.
 
 use super::{ExpectedState, History};
-use crate::simulation::actors::Kind;
-use crate::simulation::kafka::GROUP;
+use crate::actors::Kind;
+use crate::kafka::GROUP;
 use bytes::Bytes;
 use redrive::api::Preview;
 use redrive::api::dlq_query::{GroupsAnswer, WhyAnswer};

@@ -2,8 +2,8 @@
 //! and acknowledges them when it has finished all.
 
 use super::{ConsumerBehavior, Delivery, RecordPosition};
-use crate::simulation::kafka::Kafka;
-use crate::simulation::system::Millis;
+use crate::kafka::Kafka;
+use crate::system::Millis;
 use std::collections::BTreeMap;
 
 /// Kafka's defaults.

@@ -1,6 +1,9 @@
 //! Deterministic simulation: runs the real controllers, engine and Kafka client against a model of
 //! Kafka, in simulated time. A seed determines the whole run. See docs/design/simulation.md.
 
+// The simulation nests the futures of whole controllers.
+#![recursion_limit = "256"]
+
 mod actors;
 mod api_server;
 mod applications;
@@ -28,6 +31,7 @@ use self::queues::Queues;
 use self::replays::Replays;
 use self::rng::Rng;
 use self::world::{Workload, World};
+use redrive_test_support as support;
 use std::collections::BTreeMap;
 use std::mem::ManuallyDrop;
 use std::ops::Range;
@@ -136,7 +140,7 @@ fn simulate_seeds(test: &str, seeds: &Range<u64>) -> BTreeMap<String, u64> {
     println!("seeds {seeds:?}: {coverage:#?}");
     assert!(
         failed.is_empty(),
-        "seeds {failed:?} failed. To see a trace, run: REDRIVE_SEEDS={} cargo test --test redrive \
+        "seeds {failed:?} failed. To see a trace, run: REDRIVE_SEEDS={} cargo test --test simulation \
          {test}",
         failed[0]
     );
@@ -155,7 +159,7 @@ fn same_seed_gives_same_trace() {
         (Actors::<ConsumerGroups>::TEST_NAME, 4),
         // A history also asks `why`, which the operator answers on another thread.
         (
-            "simulation::actors::histories::originals::generated_histories_of_dead_letters_without_a_position",
+            "actors::histories::originals::generated_histories_of_dead_letters_without_a_position",
             1,
         ),
     ];

@@ -11,6 +11,7 @@ mod backfill;
 pub mod busy;
 mod clients;
 mod cluster;
+pub mod files;
 mod forged;
 pub mod frameworks;
 pub mod gitops;
@@ -21,6 +22,7 @@ mod operator;
 pub mod packing;
 mod ports;
 mod process;
+pub mod prometheus;
 pub mod proxy;
 mod python;
 pub mod registry;
@@ -41,7 +43,7 @@ pub use forged::{forged_dead_letter, outgoing_dead_letter};
 pub use group_scenario::GroupScenario;
 pub use kafka::{DEFAULT_JVM_OPTIONS, Kafka, KafkaOptions, KafkaVersion};
 pub use librdkafka::LibrdkafkaConsumer;
-pub use operator::Operator;
+pub use operator::{Operator, resync_often};
 pub use ports::free_port;
 pub use python::Python;
 pub use rng::SeededRng;
@@ -54,11 +56,17 @@ pub use until::{LONG_JOB_TIMEOUT, WAIT_TIMEOUT, until, until_within};
 use std::env;
 use std::path::{Path, PathBuf};
 
+/// Returns the absolute path of a file in the repository.
+pub fn repository(path: &str) -> PathBuf {
+    let root = Path::new(env!("CARGO_MANIFEST_DIR")).ancestors().nth(2);
+    root.expect("this crate is in tests/support").join(path)
+}
+
 /// Returns a directory in the cache that `make test-environment` fills.
 pub fn cache(name: &str) -> PathBuf {
     let root = match env::var_os("REDRIVE_CACHE") {
         Some(root) => PathBuf::from(root),
-        None => Path::new(env!("CARGO_MANIFEST_DIR")).join(".cache"),
+        None => repository(".cache"),
     };
     let path = root.join(name);
     assert!(

@@ -1,10 +1,39 @@
 //! Runs promtool, and a real Prometheus that scrapes an operator or a broker.
 
-use crate::support::{Operator, free_port, tool, until};
+use crate::{Cluster, Operator, free_port, repository, tool, until};
 use serde_json::{Value, json};
 use std::path::Path;
 use tempfile::TempDir;
 use tokio::process::{Child, Command};
+
+/// Renders the chart's monitoring template. `values` must enable exactly one of its objects.
+pub async fn render(values: &str) -> Result<Value, String> {
+    let chart = repository("charts/redrive");
+    let arguments = [
+        "template",
+        "dead",
+        &chart.to_string_lossy(),
+        "-n",
+        "default",
+        "-s",
+        "templates/monitoring.yaml",
+        "--set",
+        values,
+    ];
+    Ok(
+        serde_saphyr::from_str(&Cluster::shared().await.helm(&arguments).await?)
+            .expect("one object"),
+    )
+}
+
+/// Writes the chart's alert rules to `rules.json` in a temporary directory.
+pub async fn rule_file(values: &str) -> TempDir {
+    let folder = tempfile::tempdir().expect("a temporary directory");
+    let rule = render(values).await.expect("a PrometheusRule");
+    std::fs::write(folder.path().join("rules.json"), rule["spec"].to_string())
+        .expect("write the rules");
+    folder
+}
 
 pub struct Prometheus {
     address: String,
