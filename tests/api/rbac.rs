@@ -6,6 +6,7 @@ mod consumer_group_dlq;
 use crate::install::chart::chart;
 use crate::support::apply::merge_patch;
 use crate::support::{Cluster, until};
+use k8s_openapi::api::authorization::v1::SubjectAccessReview;
 use serde_json::{Value, json};
 
 const NAMESPACE: &str = "permissions";
@@ -825,12 +826,11 @@ async fn is_allowed(cluster: &Cluster, user: &str, verb: &str, resource: &str) -
         "apiVersion": "authorization.k8s.io/v1", "kind": "SubjectAccessReview",
         "spec": {"user": user, "resourceAttributes": attributes},
     });
-    let create = ["create", "-f", "-", "-o", "jsonpath={.status.allowed}"];
-    cluster
-        .kubectl_with_stdin(&create, &review.to_string())
-        .await
-        .expect("create the SubjectAccessReview")
-        == "true"
+    let review: SubjectAccessReview = serde_json::from_value(review).expect("a review");
+    let reviews = kube::Api::all(cluster.client().await);
+    let review = reviews.create(&Default::default(), &review).await;
+    let status = review.expect("create the SubjectAccessReview").status;
+    status.expect("a decision").allowed
 }
 
 async fn bind_cluster_role(cluster: &Cluster, role: &str, user: &str) {

@@ -61,6 +61,13 @@ pub fn rename_problems(replay: &mut Value) {
     }
 }
 
+/// Warnings were ordered by their former types, so their order has changed with their names.
+pub fn sort_problems(replay: &mut Value) {
+    if let Some(Value::Array(problems)) = replay.pointer_mut("/status/preview/problems") {
+        problems.sort_by_key(|problem| problem["type"].to_string());
+    }
+}
+
 /// Whether this leaf of plugin-output.json is gone. New previews have no `subtype`.
 pub fn is_removed_leaf(leaf: &str) -> bool {
     leaf.ends_with(".preview.problems[].subtype:string")

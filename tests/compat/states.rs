@@ -1,7 +1,7 @@
 //! Every message keeps the state and history that a release since 675e2ee2 gave it, and unfinished
 //! replays continue. fixtures/README.md says what happened to each offset.
 
-use super::breaks::{WRITTEN_FORMAT, rename_problems};
+use super::breaks::{WRITTEN_FORMAT, rename_problems, sort_problems};
 use super::packs::assert_packing_changes_nothing;
 use super::plugin::{Session, current_plugin};
 use super::queue::Queue;
@@ -106,6 +106,8 @@ impl Upgraded {
                 "{}: {output:?}",
                 cells[0]
             );
+            sort_problems(&mut recorded);
+            sort_problems(&mut printed);
             assert_preserved(&recorded, &printed, cells[0]);
             // These fields are omitted when they do not apply, so their absence is part of a state
             // too.

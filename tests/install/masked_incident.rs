@@ -28,6 +28,8 @@ struct Incident {
 
 #[tokio::test]
 async fn approver_declines_one_fix_and_approves_the_next() {
+    // Only a resync compares the protections of queues.
+    crate::support::resync_often();
     let cluster = Cluster::without_crds().await;
     let incident = Incident::start(&cluster).await;
     incident.previewer_finds_the_cause().await;

@@ -110,6 +110,8 @@ pub async fn start_with_authorizer_and_partitions(
     name: &str,
     partitions: usize,
 ) -> (Scenario, SecuredKafka) {
+    // Only a resync notices a changed ACL.
+    crate::resync_often();
     let properties = "authorizer.class.name=org.apache.kafka.metadata.authorizer.\
                       StandardAuthorizer\nsuper.users=User:ANONYMOUS\n";
     let secured = SecuredKafka::start(properties).await;
