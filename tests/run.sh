@@ -11,7 +11,8 @@ export CARGO_BIN_EXE_redrive=$target/debug/redrive
 
 # The test harness reports each test's time only if it believes that it is a nightly build.
 timed=(-Zunstable-options --report-time)
-unit_tests=(nice cargo test --workspace --no-fail-fast --config "target.'cfg(unix)'.runner=['env','RUSTC_BOOTSTRAP=1']")
+unit_tests=(nice cargo test --workspace --no-fail-fast)
+timed_unit_tests=("${unit_tests[@]}" --config "target.'cfg(unix)'.runner=['env','RUSTC_BOOTSTRAP=1']")
 
 # End-to-end tests mostly wait for a broker or a consumer, so more run at a time than there are cores. A second shard uses the
 # time in which the first starts its servers or waits for its last test.
@@ -128,10 +129,10 @@ run_tests() { # SHARD
   local tests=(env RUSTC_BOOTSTRAP=1 "$logs/$(binary_of "$1").bin" "${timed[@]}" --include-ignored --exact "${names[@]}")
   case $1 in
     unit)
-      "${unit_tests[@]}" --tests -- "${timed[@]}" || status=$?
+      "${timed_unit_tests[@]}" --tests -- "${timed[@]}" || status=$?
       "${unit_tests[@]}" --doc && return "$status"
       ;;
-    jq) "${unit_tests[@]}" --lib -- "${timed[@]}" --ignored ;;
+    jq) "${timed_unit_tests[@]}" --lib -- "${timed[@]}" --ignored ;;
     few-seeds | seeds | busy) nice -n 19 "${tests[@]}" ;;
     pace) "${tests[@]}" --test-threads=2 ;;
     pods) tests/env/node/run.sh "$target/debug" "${tests[@]}" --test-threads=1 ;;

@@ -4,7 +4,7 @@ use super::assert_blockers;
 use super::handmade::{RECOVERER, commit, spring_dead_letter, start_consumer, write_dead_letters};
 use super::incident::fast_queue;
 use crate::plugin::user::{User, assert_contains};
-use crate::support::{GroupScenario, base64};
+use crate::support::{GroupScenario, base64, resync_often};
 use serde_json::{Value, json};
 
 fn copy(topic: &str, number: usize) -> Value {
@@ -38,7 +38,7 @@ async fn each_message_goes_to_the_topic_that_it_names() {
     scenario.until_open(3).await;
     assert_blockers(
         &scenario.preview("forged", json!({})).await,
-        &["UndeclaredSource"],
+        &["UnknownSource"],
     );
 
     let mut assumed = by_topic();
@@ -68,6 +68,7 @@ async fn each_message_goes_to_the_topic_that_it_names() {
 
 #[tokio::test]
 async fn source_topics_tell_applications_apart() {
+    resync_often();
     let name = "fw-apart";
     let scenario = GroupScenario::start(name).await;
     start_consumer(&scenario, name, name).await;

@@ -2,7 +2,7 @@
 
 use super::sensitive_data::install;
 use crate::plugin::user::{User, assert_contains, contains_phrase, suggested_command};
-use crate::support::{Clients, Cluster, Kafka, Operator, accept, base64, until};
+use crate::support::{Clients, Cluster, Kafka, Operator, accept, base64, resync_often, until};
 use serde_json::{Value, json};
 
 /// The name of the namespace, the topic, the share group and the queue.
@@ -29,7 +29,7 @@ struct Incident {
 #[tokio::test]
 async fn approver_declines_one_fix_and_approves_the_next() {
     // Only a resync compares the protections of queues.
-    crate::support::resync_often();
+    resync_often();
     let cluster = Cluster::without_crds().await;
     let incident = Incident::start(&cluster).await;
     incident.previewer_finds_the_cause().await;

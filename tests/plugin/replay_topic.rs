@@ -3,7 +3,7 @@
 use super::user::{User, assert_contains, suggested_command};
 use crate::compat::queue::Queue;
 use crate::support::apply::Objects;
-use crate::support::{Scenario, accept, base64, reject, until};
+use crate::support::{Scenario, accept, base64, reject, resync_often, until};
 use redrive::api::{AutoReplayState as State, AutoReplayStatus, ConsumerGroupDLQ, QueueKind};
 use serde_json::{Value, json};
 
@@ -199,6 +199,7 @@ async fn outage_in_one_of_three_groups_resolves_itself() {
 
 #[tokio::test]
 async fn returned_message_keeps_its_origin_and_schema() {
+    resync_often();
     let name = "kr-origin";
     let shop = ReplayTopicScenario::of(Scenario::start(name).await).await;
     let (scenario, user) = (&shop.queue.scenario, &shop.user);
@@ -408,6 +409,7 @@ async fn unusable_replay_topic_sends_nothing() {
 
 #[tokio::test]
 async fn group_that_starts_at_the_latest_offset_misses_nothing() {
+    resync_often();
     let name = "kr-latest";
     let shop = ReplayTopicScenario::of(Scenario::with_dead_letters(name, 4).await).await;
     shop.queue

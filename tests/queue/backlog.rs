@@ -5,7 +5,7 @@ use super::world::World;
 use crate::support::proxy::{Gate, Side};
 use crate::support::{
     Cluster, Kafka, Operator, Scenario, WAIT_TIMEOUT, accept, base64, forged_dead_letter, reject,
-    until,
+    resync_often, until,
 };
 use redrive::api::{Backlog, conditions};
 use redrive::kafka::admin::Admin;
@@ -182,6 +182,7 @@ async fn groups_that_share_a_topic_count_their_own_messages() {
 
 #[tokio::test]
 async fn source_retention_sets_the_deadline_unless_the_payload_is_embedded() {
+    resync_often();
     const HOUR: i64 = 3600;
     let name = "dlq-brief";
     let kafka = Kafka::shared().await;
@@ -447,6 +448,7 @@ async fn returned_message_keeps_the_age_of_its_first_failure() {
 
 #[tokio::test]
 async fn timestamp_lookup_timeout_only_drops_backlog_times() {
+    resync_often();
     const LIST_OFFSETS: i16 = 2;
     let scenario = Scenario::with_one_partition("dlq-late-times", 2).await;
     until(

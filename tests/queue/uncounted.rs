@@ -4,7 +4,7 @@ use crate::compat::dashboard::Dashboard;
 use crate::compat::queue::{Queue, spring_dead_letter};
 use crate::plugin::user::{User, assert_contains};
 use crate::support::apply::Objects;
-use crate::support::{Operator, reject, until};
+use crate::support::{Operator, reject, resync_often, until};
 use redrive::api::QueueKind::{self, ConsumerGroupDLQ, ShareGroupDLQ};
 use serde_json::{Value, json};
 
@@ -64,6 +64,7 @@ async fn assert_reported(queue: &Queue, operator: &Operator, text: &str, metric:
 
 #[tokio::test]
 async fn expired_messages_are_counted_once_across_a_restart() {
+    resync_often();
     for (name, kind) in [
         ("expired-share", ShareGroupDLQ),
         ("expired-group", ConsumerGroupDLQ),
@@ -102,6 +103,7 @@ async fn expired_messages_are_counted_once_across_a_restart() {
 
 #[tokio::test]
 async fn open_transaction_holds_the_count_back() {
+    resync_often();
     let name = "held-back";
     let queue = handled_queue(name, ConsumerGroupDLQ).await;
     let (scenario, topic) = (&queue.scenario, queue.scenario.dead_letter_topic());
@@ -150,6 +152,7 @@ async fn open_transaction_holds_the_count_back() {
 
 #[tokio::test]
 async fn dead_letters_with_forwarded_headers_are_reported_and_not_merged() {
+    resync_often();
     let upstream = Queue::start("forwarding", ConsumerGroupDLQ).await;
     upstream.fill(1, 2).await;
     let queue = handled_queue("forwarded", ConsumerGroupDLQ).await;

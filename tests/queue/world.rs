@@ -78,7 +78,9 @@ pub struct World {
 }
 
 impl World {
+    /// The tests of a queue's reconcile are about drift, so their operators resync often.
     pub async fn new(namespace: &str) -> World {
+        resync_often();
         let cluster = Cluster::shared().await;
         cluster.create_namespace(namespace).await;
         World {
@@ -87,9 +89,7 @@ impl World {
         }
     }
 
-    /// Starts an operator that notices drift quickly.
     pub async fn operator(&self, identity: &str) -> Operator {
-        resync_often();
         Operator::start(&self.namespace, &["--identity", identity]).await
     }
 

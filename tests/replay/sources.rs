@@ -3,7 +3,8 @@
 use super::helpers::replay_spec;
 use crate::query;
 use crate::support::{
-    ConsumedRecord, Operator, Scenario, accept, base64, forged_dead_letter, message, reject, until,
+    ConsumedRecord, Operator, Scenario, accept, base64, forged_dead_letter, message, reject,
+    resync_often, until,
 };
 use redrive::api::dlq_query::{Message, MessageState, MessagesQuestion};
 use redrive::api::{Preview, Problem, ProblemKind, SourceStatus};
@@ -660,6 +661,7 @@ fn now_millis() -> i64 {
 
 #[tokio::test]
 async fn producer_clock_skew_is_not_mistaken_for_recreation() {
+    resync_often();
     let scenario = Scenario::start("sources-ahead").await;
     scenario.apply_dlq(json!({})).await;
     scenario.until_dlq("Ready", "True").await;
@@ -712,6 +714,7 @@ async fn restore_source(scenario: &Scenario) {
 
 #[tokio::test]
 async fn restore_is_detected_for_failures_after_the_last_check_of_the_id() {
+    resync_often();
     let name = "sources-unchecked";
     let scenario = Scenario::start(name).await;
     scenario.apply_dlq(json!({})).await;
@@ -741,6 +744,7 @@ async fn restore_is_detected_for_failures_after_the_last_check_of_the_id() {
 
 #[tokio::test]
 async fn recreation_is_detected_despite_old_timestamps() {
+    resync_often();
     let scenario = Scenario::with_dead_letters("sources-old", 4).await;
     let before = scenario.until_source_is_known().await;
     restore_source(&scenario).await;

@@ -1,6 +1,5 @@
 //! The error type of the plugin and the dashboard.
 
-use crate::api::version;
 use kube::client::AuthError;
 use std::error::Error;
 
@@ -39,6 +38,13 @@ impl FailureKind {
 }
 
 impl Failure {
+    /// The installed Redrive has ignored a part of the request.
+    pub fn outdated() -> Self {
+        Self::new(
+            "The installed Redrive is too old for this plugin. Upgrade the operator and its CRDs.",
+        )
+    }
+
     pub fn new(message: impl Into<String>) -> Self {
         FailureKind::Rejected.with_message(message)
     }
@@ -110,7 +116,10 @@ impl Failure {
         let is_unknown_kind =
             message.contains("the requested resource") || message.contains("page not found");
         match code {
-            400 | 422 if version::is_unknown_field(message) => version::outdated(),
+            // The CRD lacks a field of a strict request.
+            400 | 422 if message.contains("strict decoding error: unknown field") => {
+                Self::outdated()
+            }
             401 => FailureKind::Unauthenticated
                 .with_message("The cluster rejected your credentials. Log in again."),
             403 => FailureKind::Forbidden

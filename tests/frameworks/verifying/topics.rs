@@ -7,7 +7,7 @@ use super::{
 };
 use crate::frameworks::incident::fast_queue;
 use crate::plugin::user::User;
-use crate::support::{GroupScenario, until};
+use crate::support::{GroupScenario, resync_often, until};
 use redrive::api::{QueueResource, conditions};
 use serde_json::json;
 
@@ -42,6 +42,7 @@ async fn new_dead_letter_topic_after_an_upgrade_of_spring_is_named() {
 
 #[tokio::test]
 async fn dead_letter_topic_that_was_always_wrong_leads_to_the_right_one() {
+    resync_often();
     let name = "vf-elsewhere";
     let scenario = GroupScenario::start(name).await;
     let (wrong, right) = (format!("{name}.DLT"), &scenario.dead_letter_topic);

@@ -6,7 +6,7 @@ use crate::queue::World;
 use crate::replay::helpers::{gate, replay_spec};
 use crate::support::packing::{PACK_AT_ONCE, delete_all_records};
 use crate::support::proxy::{PRODUCE, Side};
-use crate::support::{Operator, Scenario, accept, message, reason, until};
+use crate::support::{Operator, Scenario, accept, message, reason, resync_often, until};
 use kube::api::{Patch, PatchParams};
 use redrive::ledger::{Claim, LedgerEntry};
 use serde_json::{Value, json};
@@ -149,6 +149,7 @@ async fn neighbor_without_its_secret_delays_expiry_only_for_a_while() {
 
 #[tokio::test]
 async fn show_says_why_and_how_fast_the_ledger_grows_for_good() {
+    resync_often();
     let name = "packs-forever";
     let (mut scenario, mut backfill) = automatic_queue(name).await;
     backfill.add_replays(name, 20, 1).await;

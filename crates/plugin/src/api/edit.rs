@@ -1,6 +1,6 @@
 //! Reads a message for editing, encrypts its new value, and asks the operator what an edit changes.
 
-use super::{Cluster, Permission, sanitize, status, version};
+use super::{Cluster, Permission, sanitize, status};
 use crate::args::{OffsetRange, by_partition};
 use crate::failure::Failure;
 use redrive_api::dlq_query::{
@@ -187,7 +187,7 @@ impl Cluster {
             ..MessageQuestion::default()
         };
         let mut answer = self.query(queue, question).await?;
-        let draft = answer.draft.take().ok_or_else(version::outdated)?;
+        let draft = answer.draft.take().ok_or_else(Failure::outdated)?;
         Ok(MessageToEdit {
             queue: queue.clone(),
             answer,
@@ -219,7 +219,7 @@ impl Cluster {
         let diff = rows
             .into_iter()
             .find_map(|row| row.edit)
-            .ok_or_else(version::outdated)?;
+            .ok_or_else(Failure::outdated)?;
 
         if let Some(error) = diff.error {
             let lead = if diff.read_only {

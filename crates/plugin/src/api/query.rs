@@ -1,6 +1,6 @@
 //! Asks about dead letters, with one DLQQuery per page of results.
 
-use super::{Cluster, OPERATOR_TIMEOUT, Permission, QueueView, call, version};
+use super::{Cluster, OPERATOR_TIMEOUT, Permission, QueueView, call};
 use crate::args::{Address, Filters};
 use crate::failure::{Failure, FailureKind};
 use kube::ResourceExt;
@@ -244,7 +244,7 @@ fn selection(query: &DLQQuery) -> Option<&Selection> {
 impl From<PagerError> for Failure {
     fn from(error: PagerError) -> Self {
         if matches!(error, PagerError::Outdated) {
-            return version::outdated();
+            return Failure::outdated();
         }
         let is_missing =
             matches!(&error, PagerError::Refused { reason, .. } if reason.ends_with("NotFound"));

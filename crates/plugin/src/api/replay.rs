@@ -74,9 +74,11 @@ impl Cluster {
             object
                 .annotations_mut()
                 .insert(VERIFY_NAMES.into(), "true".into());
-            object
-                .annotations_mut()
-                .extend(has_edit.then(|| (EDITED_BY.into(), user.into())));
+            if has_edit {
+                object
+                    .annotations_mut()
+                    .insert(EDITED_BY.into(), user.into());
+            }
         }
         let created = self
             .create(

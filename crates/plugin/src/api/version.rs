@@ -3,7 +3,8 @@
 //!
 //! Most users may not read the operator's Deployment or the CRDs, so the check rests on what comes
 //! back. The API server refuses a field that a CRD lacks, a preview states its `selectionVersion`,
-//! and the pager rejects an answer that lacks what was asked for. All end in [`outdated`].
+//! and the pager rejects an answer that lacks what was asked for. All end in
+//! [`Failure::outdated`].
 
 use super::status;
 use crate::failure::Failure;
@@ -12,17 +13,6 @@ use kube::core::Request;
 use kube::{Api, Resource};
 use redrive_api::DLQReplay;
 use serde::{Serialize, de::DeserializeOwned};
-
-pub fn outdated() -> Failure {
-    Failure::new(
-        "The installed Redrive is too old for this plugin. Upgrade the operator and its CRDs.",
-    )
-}
-
-/// Whether the API server has refused a strict request because of a field that the CRD lacks.
-pub fn is_unknown_field(message: &str) -> bool {
-    message.contains("strict decoding error: unknown field")
-}
 
 /// Like [`Api::create`], which has no parameter for strict validation. Without it, the API server
 /// drops unknown fields, and a dropped filter selects other messages.
@@ -46,7 +36,9 @@ pub(super) async fn create_strictly<K: Resource + Serialize + DeserializeOwned>(
 pub fn ensure_spec_applied(replay: &DLQReplay) -> Result<(), Failure> {
     let required = replay.spec.required_selection_version();
     match status::preview(replay) {
-        Some(preview) if preview.selection_version.unwrap_or(1) < required => Err(outdated()),
+        Some(preview) if preview.selection_version.unwrap_or(1) < required => {
+            Err(Failure::outdated())
+        }
         _ => Ok(()),
     }
 }
@@ -80,7 +72,7 @@ mod tests {
                 replay.status.as_mut().expect("a status").preview = Some(preview);
                 assert_eq!(
                     ensure_spec_applied(&replay).err().map(|it| it.message),
-                    (version.unwrap_or(1) < required).then(|| outdated().message),
+                    (version.unwrap_or(1) < required).then(|| Failure::outdated().message),
                     "{spec} with {version:?}"
                 );
             }
@@ -99,7 +91,7 @@ mod tests {
             Failure::from_kube("query orders", &refusal),
             PagerError::Outdated.into(),
         ] {
-            assert_eq!(failure.message, outdated().message);
+            assert_eq!(failure.message, Failure::outdated().message);
         }
     }
 }
