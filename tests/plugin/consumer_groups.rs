@@ -412,7 +412,7 @@ async fn connect_queue_without_headers_needs_a_target_and_claims_no_more_than_it
 }
 
 #[tokio::test]
-async fn share_groups_need_no_consumer_group_crd() {
+async fn missing_crd_fails_the_version_check_and_hides_no_other_queue() {
     let cluster = Cluster::with_crds().await;
     let user = User::without_cluster();
     user.write("config", &cluster.kubeconfig_for_port(cluster.port()));
@@ -429,10 +429,11 @@ async fn share_groups_need_no_consumer_group_crd() {
     .await;
     until(
         "the CRD to be gone",
-        || user.run("version", 0),
-        |text| text.contains("share groups only"),
+        || user.shell("kubectl redrive version || true", 0),
+        |text| text.contains("ConsumerGroupDLQ is missing"),
     )
     .await;
+    user.expect_output("version", 1, &["Upgrade Redrive"]).await;
     user.expect_output("__complete show ''", 0, &["orders"])
         .await;
     user.expect_output("status orders", 1, &["Queue orders has no started replay."])

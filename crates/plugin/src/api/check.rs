@@ -143,28 +143,20 @@ impl Cluster {
         };
         let schema =
             |kind: &str| &served["components"]["schemas"][format!("dev.redrive.v1alpha1.{kind}")];
-        // Share groups work without this CRD.
-        let optional = QueueKind::ConsumerGroupDLQ.to_string();
-        let lacks_optional = schema(&optional).is_null();
-        let mut required = redrive_api::crds()
-            .into_iter()
-            .filter(|crd| !lacks_optional || crd.spec.names.kind != optional);
-        let missing_field = required.find_map(|crd| {
+        let outdated_field = redrive_api::crds().into_iter().find_map(|crd| {
             let kind = &crd.spec.names.kind;
-            first_missing_field(
+            first_outdated_field(
                 kind,
                 &json!(crd.spec.versions)[0]["schema"]["openAPIV3Schema"],
                 schema(kind),
             )
         });
-        Ok(match missing_field {
+        Ok(match outdated_field {
             Some(field) => CheckVerdict::Failed.of(
                 "CRDs",
-                format!("older than the plugin: {field} is missing. Upgrade Redrive"),
-            ),
-            None if lacks_optional => CheckVerdict::Ok.of(
-                "CRDs",
-                format!("serve share groups only: {optional} is not installed"),
+                format!(
+                    "older than the plugin: {field} is missing or lacks values. Upgrade Redrive"
+                ),
             ),
             None => CheckVerdict::Ok.of("CRDs", "have every field that the plugin uses"),
         })
@@ -235,23 +227,57 @@ fn kinds_in_use(queues: &[QueueView]) -> Vec<DlqRef> {
         .collect()
 }
 
-/// Returns the path of the first field in `expected` that `served` lacks.
-fn first_missing_field(path: &str, expected: &Value, served: &Value) -> Option<String> {
-    if served.is_null() {
+/// Returns the path of the first field in `expected` that `served` lacks, or allows fewer values of.
+fn first_outdated_field(path: &str, expected: &Value, served: &Value) -> Option<String> {
+    let lacks_values = match (expected["enum"].as_array(), served["enum"].as_array()) {
+        (Some(expected), Some(served)) => expected.iter().any(|value| !served.contains(value)),
+        (None, served) => served.is_some(),
+        (Some(_), None) => false,
+    };
+    if served.is_null() || lacks_values {
         return Some(path.into());
     }
     if let Some(items) = expected.get("items") {
-        return first_missing_field(path, items, &served["items"]);
+        return first_outdated_field(path, items, &served["items"]);
     }
     let mut fields = expected["properties"]
         .as_object()?
         .iter()
         .filter(|(name, _)| *name != "metadata");
     fields.find_map(|(name, field)| {
-        first_missing_field(
+        first_outdated_field(
             &format!("{path}.{name}"),
             field,
             &served["properties"][name],
         )
     })
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn field_that_allows_fewer_values_is_outdated() {
+        let (any, a, a_or_b) = (
+            json!({}),
+            json!({"enum": ["A"]}),
+            json!({"enum": ["A", "B"]}),
+        );
+        for (expected, served, is_outdated) in [
+            (&any, &a, true),
+            (&a_or_b, &a, true),
+            (&any, &Value::Null, true),
+            (&a, &a_or_b, false),
+            (&a, &any, false),
+            (&any, &any, false),
+        ] {
+            let list = |field| json!({"items": {"properties": {"type": field}}});
+            assert_eq!(
+                first_outdated_field("problems", &list(expected), &list(served)).as_deref(),
+                is_outdated.then_some("problems.type"),
+                "{expected} in {served}"
+            );
+        }
+    }
 }

@@ -331,10 +331,11 @@ pub fn report_rejected_status(
     cause: &str,
 ) {
     tracing::error!(replay = %object.name_any(), cause, "the API server rejected the status");
+    // The cause comes last, because a long one is cut off.
     let note = format!(
-        "the API server rejected the status, so it is missing or out of date: {cause}. A running \
-         replay continues, and the ledger records what it sends. Check that the CRDs match the \
-         operator's version and that no admission policy blocks the update"
+        "the API server rejected the status, so it is missing or out of date. Check that the CRDs \
+         match the operator's version and that no admission policy blocks the update. A running \
+         replay continues, and the ledger records what it sends. The cause: {cause}"
     );
     context.events.warning(
         &object.object_ref(&()),
