@@ -247,7 +247,7 @@ fn stored_subtype_still_names_its_problem() {
             serde_json::from_value(replay["status"]["preview"]["problems"].take())
                 .expect("problems");
         let problem = problems.iter().find(|problem| problem.is(kind));
-        assert_eq!(problem.expect(kind.name()).type_, stored_type);
+        assert_eq!(problem.expect("the stored problem").type_, stored_type);
     }
 }
 
