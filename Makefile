@@ -59,7 +59,7 @@ test-all:
 	@tests/run.sh all
 
 test-unit: rust-tools
-	cargo test --no-fail-fast
+	cargo test --workspace --no-fail-fast
 
 # PODS=hung_leader runs only the tests with that prefix.
 test-pods:
