@@ -333,6 +333,7 @@ impl Manager {
             positions: Default::default(),
             topics: Default::default(),
             packing: Default::default(),
+            recoveries: Default::default(),
         }
     }
 }

@@ -5,6 +5,7 @@
 
 use super::packing::PackingRequests;
 use super::queue_cache::QueueCache;
+use super::replay::RecoveryRequests;
 use super::replay_cache::ReplayCache;
 use super::supervisor::Supervised;
 use crate::api::{ConsumerGroupDLQ, DlqRef, QueueKind, QueueResource, ShareGroupDLQ};
@@ -56,6 +57,7 @@ pub struct Context {
     pub protections: Protections,
     pub topics: TopicFinder,
     pub packing: PackingRequests,
+    pub recoveries: RecoveryRequests,
     pub schemas: SchemaStore,
     pub mask_checks: MaskChecks,
     pub backlogs: Backlogs,

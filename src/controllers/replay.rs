@@ -8,6 +8,7 @@ pub mod controller;
 mod reference;
 mod status;
 
+pub use self::controller::recovery::RecoveryRequests;
 use crate::api::DLQReplay;
 use kube::core::DeserializeGuard;
 

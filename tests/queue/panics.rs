@@ -45,6 +45,7 @@ fn context(client: &kube::Client) -> Context {
         positions: Default::default(),
         topics: Default::default(),
         packing: Default::default(),
+        recoveries: Default::default(),
         edit_key: Default::default(),
         metrics,
         config,

@@ -505,7 +505,7 @@ proptest! {
         ticks in prop::collection::vec(tick(), 1..120),
     ) {
         let policy =
-            Policy { lock: 30_000, initial_step: 10, max_step: 40, recent_successes: 0, step_timeout: 60_000, redelivery_time: 1, needs_whole_step: false, all_at_once, max_per_partition: None, max_returned: Default::default() };
+            Policy { lock: 30_000, initial_step: 10, max_step: 40, recent_successes: 0, step_timeout: 60_000, redelivery_time: 1, needs_whole_step: false, all_at_once, max_returned: Default::default() };
         let mut world = World::new(policy, selected, resumes);
         for tick in &ticks {
             let before = (world.finished, world.target.len());

@@ -293,5 +293,6 @@ fn context(identity: &str, operators: &Operators, api: &ApiServer) -> Context {
         positions: Default::default(),
         topics: Default::default(),
         packing: Default::default(),
+        recoveries: Default::default(),
     }
 }

@@ -3,7 +3,7 @@
 //!
 //! - `ownership` fences earlier owners and decides whether the replay starts, resumes or ends.
 //! - `steps` asks the `canary` what to do next.
-//! - `send` commits batches of messages, and `settle` judges whether the consumers processed them.
+//! - `send` writes batches of messages, and `settle` judges whether the consumers processed them.
 //!
 //! The task keeps no state that cannot be rebuilt. The process may crash at any point, and the next
 //! owner learns from the ledger what was sent. Controls come in as `Requests` and status goes out
@@ -12,7 +12,7 @@
 //!
 //! Say that a replay has 70 messages. Its *steps* send 10, 20 and 40 of them, and each waits until
 //! the group has finished the one before. A message *settles* if the group passes it without a new
-//! dead letter, and *returns* if it gets one. A step is sent in *batches*, one transaction each.
+//! dead letter, and *returns* if it gets one. A step is sent in *batches*, each with its own ledger entries.
 //! docs/design/one-message.md follows a message through all this.
 
 pub mod accounting;
@@ -50,6 +50,7 @@ use crate::api::StepVerdict;
 use crate::api::outcome::Reason;
 use crate::kafka::TopicId;
 use crate::kafka::offset_set::PartitionSets;
+use crate::kafka::sender::IdempotentProducer;
 use crate::ledger::{End, LedgerEntry, Release};
 use crate::scan::replaced::Replaced;
 use crate::time::now;
@@ -114,8 +115,11 @@ struct Run {
     index: SentIndex,
     /// The targets' size limits, as of the last time ownership was acquired.
     limits: LimitsByTopic,
-    /// `None` until ownership is acquired, and again after any producer error.
+    /// `None` until ownership is acquired, and again after an error that may have left an intent
+    /// open. So between two batches, an owner has nothing in flight.
     owner: Option<Owner>,
+    /// Writes to the targets. It is replaced with each new owner, and after a failed attempt.
+    producer: Option<IdempotentProducer>,
     phase: Phase,
     /// Whether the ledger had a claim with a higher lease term. That owner may be active and must
     /// not be fenced again.
@@ -139,6 +143,7 @@ impl Run {
             index,
             limits: LimitsByTopic::default(),
             owner: None,
+            producer: None,
             phase: Phase::Starting,
             has_stale_term: false,
             foreign_claims: 0,
@@ -193,7 +198,12 @@ impl Run {
                 ErrorAction::RetryLater if self.requests.borrow().release => {
                     return self.try_hand_over().await;
                 }
-                ErrorAction::RetryLater => self.wait_for_kafka(&error).await,
+                ErrorAction::RetryLater => {
+                    if let Some(steps) = self.phase.steps_mut() {
+                        steps.builder.release_memory();
+                    }
+                    self.wait_for_kafka(&error).await
+                }
                 ErrorAction::RetryNow => {}
             }
         }
@@ -202,11 +212,11 @@ impl Run {
     /// Acquires ownership if necessary, then works until the replay finishes, is handed over, or
     /// hits an error.
     async fn advance(&mut self) -> Result<(), RunError> {
-        let needs_producer = self
+        let needs_owner = self
             .phase
             .ending()
             .is_none_or(|ending| ending.needs_ledger_entry);
-        if self.owner.is_none() && needs_producer {
+        if self.owner.is_none() && needs_owner {
             self.become_owner().await?;
         }
         loop {
@@ -237,8 +247,7 @@ impl Run {
         }
     }
 
-    /// Commits ledger entries. After an error the producer is gone, so ownership has to be acquired
-    /// again.
+    /// Commits ledger entries. After an error, ownership has to be acquired again.
     async fn record(&mut self, entries: Vec<LedgerEntry>) -> Result<(), RunError> {
         let topic = self.job.queue.dead_letter_topic_id;
         self.record_for_topics(entries.into_iter().map(|entry| (topic, entry)).collect())
@@ -251,9 +260,9 @@ impl Run {
     ) -> Result<(), RunError> {
         let _operation = self.progress.begin_operation("writing to the ledger");
         let Some(owner) = self.owner.take() else {
-            return Err(OwnershipError::LeaseLost.into());
+            return Err(OwnershipError::NotOwner.into());
         };
-        self.owner = Some(owner.record(entries).await?);
+        self.owner = Some(owner.record(entries).await?.0);
         Ok(())
     }
 
@@ -419,8 +428,7 @@ impl Run {
 
     fn end_with_error(&mut self, reason: Reason, error: &RunError) {
         if reason == Reason::LedgerLost {
-            // The in-flight batch can no longer be resolved, and it cannot commit without its
-            // ledger entry.
+            // The outcome of the batch in flight can no longer be recorded.
             let in_doubt = std::mem::take(&mut self.account.in_doubt);
             self.account.uncertain.add(&in_doubt);
         }
@@ -457,7 +465,6 @@ impl Run {
         tracing::warn!(replay = %self.job.route.provenance.replay, %error, "the replay is waiting for Kafka");
         if let Some(steps) = self.phase.steps_mut() {
             steps.note_missed_poll();
-            steps.builder.release_memory();
         }
         let unwritable =
             progress::find_unwritable(&self.job.queue.admin, self.written_topics()).await;
@@ -493,7 +500,7 @@ impl Run {
         self.progress.note_error_reported();
         self.sleep(RETRY_INTERVAL).await;
         self.job.queue.connector.reread().await;
-        // If the credentials changed, the producer has to be recreated along with the other
+        // If the credentials changed, the producers have to be recreated along with the other
         // connections.
         if self.job.queue.refresh_connection() {
             self.owner = None;

@@ -127,6 +127,7 @@ pub fn record_with(value: &'static [u8]) -> Record {
         value: Some(value.into()),
         headers: Default::default(),
         codec: None,
+        producer_id: -1,
     }
 }
 

@@ -20,6 +20,8 @@ const POLL_INTERVAL: Duration = Duration::from_secs(1);
 #[derive(Clone, Debug)]
 pub struct Leadership {
     term: u64,
+    /// When the term began, in [`boot_time`].
+    since: Duration,
     identity: Arc<str>,
     installation: Arc<str>,
     /// The deadline in [`boot_time`], or zero once the term was ended.
@@ -32,6 +34,7 @@ impl Leadership {
         let deadline = Arc::new(watch::Sender::new(deadline));
         Self {
             term,
+            since: boot_time(),
             identity: identity.into(),
             installation: installation.into(),
             deadline,
@@ -47,6 +50,11 @@ impl Leadership {
     /// Returns the lease's `leaseTransitions`, which is higher than that of every earlier holder.
     pub fn term(&self) -> u64 {
         self.term
+    }
+
+    /// Returns how long ago the term began.
+    pub fn age(&self) -> Duration {
+        boot_time().saturating_sub(self.since)
     }
 
     /// Returns this replica's name in leader election.

@@ -12,7 +12,7 @@ mod expiry;
 use crate::backlog::Backlogs;
 use crate::error::ScanError;
 use crate::kafka::TopicId;
-use crate::kafka::sender::{OutgoingRecord, SendError, Sender};
+use crate::kafka::sender::{OutgoingRecord, SendError, TransactionalProducer};
 use crate::ledger::{
     FormatMarker, History, Ledger, LedgerEntry, LedgerError, LedgerSnapshot, PackRequest, Rewrite,
 };
@@ -145,10 +145,10 @@ impl Packer<'_> {
             .services()
             .ledger
             .packing_transactional_id(self.dlq_id);
-        let sender = Sender::take_over(&self.queue.settings, &id).await?;
+        let producer = TransactionalProducer::take_over(&self.queue.settings, &id).await?;
         // Reading this marker back shows that the broker has every pack of the fenced packers.
         let marker = format_marker().outgoing(ledger, self.dlq_id);
-        let (mut sender, mut snapshot) = self.commit(sender, ledger, vec![marker]).await?;
+        let (mut producer, mut snapshot) = self.commit(producer, ledger, vec![marker]).await?;
 
         while !self.awaits_repair(ledger, &snapshot) {
             let history = snapshot.history(self.dlq_id).await?;
@@ -158,7 +158,7 @@ impl Packer<'_> {
             drop((snapshot, history));
 
             let records = rewrite.records(&ledger.topic, self.dlq_id);
-            (sender, snapshot) = self.commit(sender, ledger, records).await?;
+            (producer, snapshot) = self.commit(producer, ledger, records).await?;
             log_rewrite(&self.queue.dead_letter_topic, &rewrite);
             if should_stop() {
                 return Ok(PackingOutcome::Stopped);
@@ -206,11 +206,11 @@ impl Packer<'_> {
     /// Commits the records, and returns a snapshot that has them.
     async fn commit(
         &self,
-        sender: Sender,
+        producer: TransactionalProducer,
         ledger: &Ledger,
         records: Vec<OutgoingRecord>,
-    ) -> Result<(Sender, LedgerSnapshot), PackingError> {
-        let (sender, _, written) = sender.transact(Vec::new(), |_| records).await?;
+    ) -> Result<(TransactionalProducer, LedgerSnapshot), PackingError> {
+        let (producer, written) = producer.transact(records).await?;
         let snapshot = self.queue.read_ledger(Some(ledger)).await?;
         if !written
             .iter()
@@ -218,7 +218,7 @@ impl Packer<'_> {
         {
             return Err(PackingError::WriteNotVisible);
         }
-        Ok((sender, snapshot))
+        Ok((producer, snapshot))
     }
 
     /// Writes a format marker for each of these dead-letter topics that has none.

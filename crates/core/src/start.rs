@@ -12,6 +12,7 @@ mod ledger_loss;
 mod object;
 mod rules;
 mod scan;
+mod unrecorded;
 
 pub use self::decline::record_decline;
 pub use self::error::StartError;

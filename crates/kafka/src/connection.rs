@@ -37,7 +37,7 @@ pub(super) use broker::api_versions;
 pub(super) use broker_error::is_final_code;
 pub(super) use call::Call;
 pub(super) use field_reader::{FieldError, FieldReader};
-pub(super) use retry::{RetryStep, all_failed, retry_pending, retry_pending_with};
+pub(super) use retry::{RetryStep, all_failed, retry_pending};
 pub(super) use text::{group_id, text, topic_name};
 
 use kafka_protocol::messages::{ApiKey, MetadataRequest, MetadataResponse};

@@ -27,6 +27,8 @@ pub struct Record {
     pub headers: Headers,
     /// The compression codec of the record batch that it was read from.
     pub codec: Option<Codec>,
+    /// The producer ID of that batch, or -1 if its producer was not idempotent.
+    pub producer_id: i64,
 }
 
 impl Record {

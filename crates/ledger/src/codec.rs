@@ -9,7 +9,7 @@ use serde::de::DeserializeOwned;
 use serde::{Deserialize, Serialize};
 
 /// The format in which every entry is written. All earlier formats are still read.
-pub const VERSION: u32 = 5;
+pub const VERSION: u32 = 6;
 
 /// Why a ledger record can't be decoded.
 #[derive(Debug, thiserror::Error)]

@@ -75,7 +75,9 @@ pub enum Suspicion {
 }
 
 /// The place of a dead letter in its own topic.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
+#[derive(
+    Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, serde::Serialize, serde::Deserialize,
+)]
 pub struct DeadLetterId {
     pub partition: i32,
     pub offset: i64,

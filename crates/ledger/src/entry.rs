@@ -2,7 +2,7 @@
 
 use super::moves::{Move, Origins};
 use super::position::Partition;
-use crate::{Digest, Evidence, FormatMarker, FoundOriginals, Pack, Rewinds, Siblings};
+use crate::{Digest, Evidence, FormatMarker, FoundOriginals, Pack, Replacement, Rewinds, Siblings};
 use redrive_kafka::offset_set::{OffsetSet, PartitionSets};
 use redrive_kafka::{TopicId, TopicPartition};
 use serde::{Deserialize, Serialize};
@@ -266,23 +266,43 @@ pub struct WatchStart {
     pub ends: BTreeMap<i32, i64>,
 }
 
-/// Written before a step is sent. Any of its messages without an outcome may be on the target,
-/// after the recorded end offsets.
+/// Written just before a batch is sent. It is *open* until each of its messages is recorded as sent
+/// or uncertain, or a later intent replaces it. Until then, any of them may be on the target.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Intent {
     pub uid: String,
     pub step: u32,
-    /// The size of the whole step. A large step has several consecutive intents.
+    /// The size of the whole step. It has an intent for each batch.
     pub size: u64,
     #[serde(rename = "letters")]
     pub dlq_offsets: PartitionSets,
     pub targets: Vec<IntentTarget>,
+    /// The ID of the producer that writes the records. Before format 6 there was none, because the
+    /// records were in the transaction of their outcome.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub producer_id: Option<i64>,
+    /// The earlier dead letters that are closed by sending these.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub replaces: Vec<Replacement>,
     /// A checkpoint of what had settled when this was written, and needs no further checks.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub settled: Option<Settled>,
     #[serde(rename = "disturbed", default, skip_serializing_if = "Option::is_none")]
     pub invalidation: Option<Invalidation>,
     pub at: i64,
+}
+
+impl Intent {
+    /// Returns the intent that replaces this one once its other messages are known to be unsent.
+    pub fn withdrawn(&self) -> Self {
+        Self {
+            dlq_offsets: PartitionSets::new(),
+            targets: Vec::new(),
+            producer_id: None,
+            replaces: Vec::new(),
+            ..self.clone()
+        }
+    }
 }
 
 /// Records that settlement can no longer be verified for the messages that were unsettled at the
@@ -314,12 +334,11 @@ pub struct IntentTarget {
     pub topic: String,
     pub id: TopicId,
     pub partition: i32,
-    /// The high watermark before the step. All of the step's records come after it.
+    /// A high watermark from before the batch. All of the batch's records come after it.
     pub end_offset: i64,
 }
 
-/// One batch of a step was sent. The entry is in the same transaction as the batch, so either both
-/// exist or neither does.
+/// The messages of one batch that a broker acknowledged, or that a recovery found on the target.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Outcome {
     pub uid: String,
@@ -348,16 +367,15 @@ impl Outcome {
     }
 }
 
-/// Messages in a batch whose transaction was interrupted. Consumers with `read_uncommitted` may
-/// have seen them.
+/// Messages of an interrupted batch that consumers may or may not receive.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Uncertain {
     pub uid: String,
     pub step: u32,
     /// Counts this replay's interruptions from 0, because a step can be interrupted more than once.
     pub number: u32,
-    /// Records found on the target in an aborted transaction. `target_offsets` is empty if the log
-    /// was already deleted.
+    /// Records that were found on the target in an aborted transaction, which only an intent from
+    /// before format 6 leaves. `target_offsets` is empty if the log was already deleted.
     pub moves: Vec<Move>,
     /// Dead letters whose records could not be located.
     pub unlocated: PartitionSets,

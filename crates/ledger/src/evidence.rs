@@ -7,9 +7,12 @@
 //! Say that a group is reset from offset 90 to 50, and catches up within a minute. Its offsets then
 //! look as before, and only this entry shows that it has received `orders-0@70` again.
 
+use crate::dead_letter::DeadLetterId;
 use crate::{LedgerEntry, Rewind};
+use redrive_kafka::TopicId;
 use redrive_kafka::offset_set::PartitionSets;
 use serde::{Deserialize, Serialize};
+use std::collections::BTreeMap;
 use uuid::Uuid;
 
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
@@ -35,7 +38,32 @@ pub struct Copied {
     pub closed: PartitionSets,
 }
 
+/// A dead letter that is a script's copy of an earlier one, which it stands for.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub struct Replacement {
+    pub letter: DeadLetterId,
+    pub earlier: DeadLetterId,
+    /// The dead-letter topic of the earlier one.
+    pub topic: TopicId,
+}
+
 impl Evidence {
+    /// Returns the entries that close the earlier dead letters, each with the topic that it is about.
+    pub fn closing(
+        group: &str,
+        handled: impl IntoIterator<Item = Replacement>,
+        at: i64,
+    ) -> Vec<(TopicId, LedgerEntry)> {
+        let mut by_topic = BTreeMap::<TopicId, Copied>::new();
+        for Replacement { earlier, topic, .. } in handled {
+            earlier.add_to(&mut by_topic.entry(topic).or_default().closed);
+        }
+        by_topic
+            .into_iter()
+            .map(|(topic, copied)| (topic, Self::of_copies(group, copied, at)))
+            .collect()
+    }
+
     pub fn of_rewind(group: &str, rewind: Rewind, at: i64) -> LedgerEntry {
         LedgerEntry::Evidence(Self {
             rewind: Some(rewind),

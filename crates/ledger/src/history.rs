@@ -16,7 +16,7 @@ pub(super) use self::finished::FinishedReplays;
 pub use self::lookups::Candidates;
 pub use self::packing::PackRequest;
 use super::archive::{BlockId, BlockMap};
-use super::entry::{Claim, LedgerEntry};
+use super::entry::{Claim, Intent, LedgerEntry};
 use super::replay_history::{ReplayHistory, StartedReplay, merged};
 use crate::reread::EntrySource;
 use crate::{Copied, Digest, Loss, PartitionMap, Rewind, RewindSet};
@@ -48,8 +48,8 @@ pub struct History {
     pub digest: Arc<Digest>,
     /// The position of the latest entry that changed a replay.
     last_position: usize,
-    /// The position of the latest claim among the entries. Its owner has recovered every send that
-    /// began before it.
+    /// The position of the latest claim among the entries. Its owner has recovered every
+    /// transactional send that began before it.
     claim_position: usize,
     /// The replays that are not archived, by UID. A new entry clones the history while a reader
     /// holds it, so each replay is shared between clones.
@@ -267,7 +267,15 @@ impl History {
 
     /// Returns whether the replay may have a send in flight that no later owner has recovered.
     pub fn needs_recovery(&self, replay: &ReplayHistory) -> bool {
-        replay.end.is_none() && !replay.released && replay.intent_position > self.claim_position
+        let is_unclaimed = !replay.released && replay.intent_position > self.claim_position;
+        replay.end.is_none() && (replay.plain_intent().is_some() || is_unclaimed)
+    }
+
+    /// Returns the replays whose producer may have written records that no outcome lists yet.
+    pub fn open_intents(&self) -> impl Iterator<Item = (&ReplayHistory, &Intent)> {
+        self.unfinished()
+            .filter_map(|(_, replay)| Some((replay, replay.plain_intent()?)))
+            .filter(|(replay, _)| replay.unresolved().count() > 0)
     }
 
     /// Returns the dead letters that replays of `group` began to send, and whose outcome no owner

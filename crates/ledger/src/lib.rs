@@ -1,5 +1,5 @@
 //! The ledger is the source of truth for what was sent. It is a compacted topic in the same Kafka
-//! cluster, written in the same transactions as the replayed records.
+//! cluster, in which an intent precedes every replayed record.
 //!
 //! Each record is one entry about one dead-letter topic. The key identifies the topic and the
 //! entry, and the value is JSON with a format version. `docs/design/ledger.md` describes both.
@@ -69,7 +69,7 @@ pub use entry::{
     Unconfirmed, WatchStart,
 };
 pub use error::LedgerError;
-pub use evidence::{Copied, Evidence};
+pub use evidence::{Copied, Evidence, Replacement};
 pub use floors::{Floors, LowestRecords};
 pub use follower::{FollowedLedgers, Follower, LedgerSnapshot, LedgerUsage};
 pub use history::{Candidates, Checkpoint, ExpiryCandidate, History, PackRequest};
@@ -100,7 +100,7 @@ use redrive_kafka::{TopicId, TopicPartition};
 use std::sync::Arc;
 
 impl LedgerEntry {
-    /// Returns the record to send in the same transaction as the messages that the entry describes.
+    /// Returns the record to write in a transaction.
     pub fn outgoing(&self, ledger: &Ledger, dlq: TopicId) -> OutgoingRecord {
         let to = TopicPartition::new(&ledger.topic, ledger.partition_of(dlq));
         self.record(to.into(), dlq)

@@ -13,7 +13,7 @@ pub use self::deliveries::{Delivery, DeliveryCache, Recipient};
 use self::writes::{Write, WriteTable};
 use super::archive::{BlockCache, BlockId, BlockMap};
 use super::contents::Contents;
-use super::entry::LedgerEntry;
+use super::entry::{Intent, LedgerEntry, Start};
 use super::moves::Move;
 use super::position::{Position, PositionSet};
 use super::replay_ref::ReplayRef;
@@ -116,6 +116,14 @@ impl Links<'_> {
 }
 
 impl Lineage {
+    /// Returns the batches whose records may exist, although this has no link for them yet.
+    pub fn open_intents(&self) -> impl Iterator<Item = (&Start, &Intent)> {
+        let histories = self.contents.histories.values();
+        histories
+            .flat_map(|history| history.open_intents())
+            .filter_map(|(replay, intent)| Some((replay.start.as_ref()?, intent)))
+    }
+
     pub(super) fn new(contents: Arc<Contents>, source: EntrySource) -> Self {
         Self {
             contents,

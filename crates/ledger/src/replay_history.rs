@@ -248,7 +248,7 @@ impl ReplayHistory {
         self.outcomes = vec![merged_outcome];
     }
 
-    /// Returns the committed moves.
+    /// Returns the moves that were sent.
     pub fn sent_moves(&self) -> impl Iterator<Item = &Move> {
         self.outcomes.iter().flat_map(|outcome| &outcome.moves)
     }
@@ -258,7 +258,7 @@ impl ReplayHistory {
         self.uncertain.iter().flat_map(|entry| &entry.moves)
     }
 
-    /// Returns the dead letters whose records were committed.
+    /// Returns the dead letters whose records were sent.
     pub fn sent(&self) -> PartitionSets {
         let mut sent = PartitionSets::new();
         self.sent_moves()
@@ -321,7 +321,7 @@ impl ReplayHistory {
             || (is_source && self.start.as_ref().is_some_and(Start::stands_for_source))
     }
 
-    /// Returns the dead letters whose records only `read_uncommitted` consumers may have seen.
+    /// Returns the dead letters whose records consumers may or may not have received.
     pub fn uncertain_offsets(&self) -> PartitionSets {
         let mut uncertain = merged(self.uncertain.iter().map(|entry| &entry.unlocated));
         self.uncertain_moves()
@@ -410,6 +410,13 @@ impl ReplayHistory {
                     .map(|origins| (origins.partition(), &origins.offsets));
                 origins.chain([(source, offsets)])
             })
+    }
+
+    /// Returns the last intent if its records are written outside a transaction. No claim closes it.
+    pub fn plain_intent(&self) -> Option<&Intent> {
+        self.intent
+            .as_ref()
+            .filter(|intent| intent.producer_id.is_some())
     }
 
     /// Returns the dead letters of the last intent that have no outcome. A new owner searches the

@@ -11,6 +11,7 @@ mod limits;
 mod orphans;
 mod post_run;
 mod previewing;
+pub(super) mod recovery;
 mod runs;
 mod starting;
 
@@ -232,7 +233,8 @@ impl Reconciler for ReplayController {
 }
 
 impl ReplayController {
-    /// Reconciles the replays of each queue that changes, and watches its unsettled messages.
+    /// Reconciles the replays of each queue that changes, and looks after the messages that none of
+    /// them does.
     async fn follow_queues(&self) -> Infallible {
         let mut orphan_watches = FuturesUnordered::new();
         loop {
@@ -241,6 +243,10 @@ impl ReplayController {
                 Some(()) = orphan_watches.next() => continue,
                 () = self.runs.slot_released() => {
                     self.orphan_watches.wake_all();
+                    continue;
+                }
+                request = self.context.recoveries.next() => {
+                    orphan_watches.push(self.recover_orphan(request).boxed());
                     continue;
                 }
                 queue = self.context.queues.next_change() => queue,

@@ -20,7 +20,7 @@ pub struct Account {
     pub selected: PartitionSets,
     pub sent: PartitionSets,
     pub uncertain: PartitionSets,
-    /// In flight: the broker has not reported the outcome yet.
+    /// In flight: the ledger does not have their outcome yet.
     pub in_doubt: PartitionSets,
     /// Unsendable messages, which this replay will never send.
     pub skipped: PartitionSets,
@@ -52,7 +52,7 @@ impl Account {
         }
     }
 
-    /// Updates the account from the ledger and returns the committed moves that it did not have
+    /// Updates the account from the ledger and returns the sent moves that it did not have
     /// yet.
     pub fn update_from_ledger<'h>(
         &mut self,
@@ -239,14 +239,12 @@ pub fn dead_letters<'m>(moves: impl IntoIterator<Item = &'m Move>) -> PartitionS
 }
 
 /// The first unused batch number. An outcome that reused a number would replace the earlier one in
-/// the ledger, and that batch's messages would be sent again.
+/// the ledger, and that batch's messages would be sent again. One below the checkpoint would count
+/// as settled.
 pub fn next_batch_number(history: &ReplayHistory) -> u32 {
-    history
-        .outcomes
-        .iter()
-        .map(|outcome| outcome.batch + 1)
-        .max()
-        .unwrap_or(0)
+    let checkpoint = recorded_settlement(history).map_or(0, |settled| settled.batches);
+    let used = history.outcomes.iter().map(|outcome| outcome.batch + 1);
+    used.fold(checkpoint, u32::max)
 }
 
 #[cfg(test)]

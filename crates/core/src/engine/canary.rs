@@ -41,9 +41,6 @@ pub struct Policy {
     pub needs_whole_step: bool,
     /// Whether to send everything in one step instead of in growing steps.
     pub all_at_once: bool,
-    /// The maximum number of records per partition in one transaction. `None` if no share group
-    /// reads the target.
-    pub max_per_partition: Option<usize>,
     /// How many messages may return without stopping the replay.
     pub max_returned: Tolerance,
 }
@@ -153,7 +150,7 @@ pub enum CanaryAction {
         number: u32,
         size: u64,
     },
-    /// Send at most this many of the step's messages in one transaction.
+    /// Send at most this many of the step's messages.
     Send {
         at_most: u64,
     },
@@ -321,7 +318,7 @@ impl Canary {
         self.unsent_step = None;
     }
 
-    /// Counts a committed batch. `left_out` counts its messages that were unsendable or became
+    /// Counts a batch. `left_out` counts its messages that were unsendable or became
     /// uncertain.
     pub fn record_batch(&mut self, sent: u64, left_out: u64, now: Millis) {
         self.sent += sent;

@@ -9,7 +9,7 @@ use crate::api::outcome::Reason;
 use crate::api::text::pluralize;
 use crate::kafka::offset_set::{OffsetSet, PartitionSets};
 use crate::ledger::dead_letter::DeadLetterId;
-use crate::ledger::{Dismissal, Dismissed, LedgerEntry, Origins};
+use crate::ledger::{Dismissal, Dismissed, Evidence, LedgerEntry, Origins};
 use crate::time::now;
 use std::collections::BTreeMap;
 
@@ -104,10 +104,11 @@ impl Run {
             self.record(vec![LedgerEntry::Reopened(entry)]).await?;
             self.account.reopened.add(&marked);
         } else {
-            let mut entries = replaced.entries_for(pending.iter().map(|pending| DeadLetterId {
+            let closed = replaced.by(pending.iter().map(|pending| DeadLetterId {
                 partition: pending.partition,
                 offset: pending.offset,
             }));
+            let mut entries = Evidence::closing(&self.job.group, closed, now());
             entries.push((
                 self.job.queue.dead_letter_topic_id,
                 LedgerEntry::Dismissed(entry),

@@ -1,7 +1,6 @@
 //! The errors of a run, their classification, and how the run reacts to each.
 
 use super::ownership::claim::OwnershipError;
-use super::ownership::recovery::RecoveryError;
 use super::send::batch::BuildBatchError;
 use super::send::dead_letters::ReadDeadLettersError;
 use super::send::route::UnknownTargetError;
@@ -155,9 +154,8 @@ fn ownership_action(error: &OwnershipError) -> ErrorAction {
         OwnershipError::Ledger(LedgerError::Recreated { .. }) => {
             ErrorAction::End(Reason::LedgerLost)
         }
-        OwnershipError::ClaimNotVisible
-        | OwnershipError::Ledger(_)
-        | OwnershipError::Recovery(_) => ErrorAction::RetryLater,
+        OwnershipError::NotOwner => ErrorAction::RetryNow,
+        OwnershipError::WriteNotVisible | OwnershipError::Ledger(_) => ErrorAction::RetryLater,
     }
 }
 
@@ -166,24 +164,12 @@ impl OwnershipError {
         match self {
             Self::Send(error) => error.kind(),
             Self::Ledger(error) => ledger_error_kind(error),
-            Self::Recovery(error) => error.kind(),
-            Self::ClaimNotVisible => ErrorKind::Transient,
+            Self::WriteNotVisible | Self::NotOwner => ErrorKind::Transient,
             Self::LeaseLost
             | Self::OtherInstallation { .. }
             | Self::PrefixChanged(_)
             | Self::StaleTerm { .. }
             | Self::TargetLost { .. } => ErrorKind::Terminal,
-        }
-    }
-}
-
-impl RecoveryError {
-    pub fn kind(&self) -> ErrorKind {
-        match self {
-            Self::Admin(error) => error.kind(),
-            Self::TargetUnreadable(error) => error.kind(),
-            Self::OffsetsUnavailable { .. } => ErrorKind::Transient,
-            Self::DescribeDenied { .. } => ErrorKind::Denied,
         }
     }
 }

@@ -58,21 +58,30 @@ pub async fn load(job: &Job) -> Result<Replaced, ScanError> {
     Ok(Replaced::default())
 }
 
-/// Whether any message of the batch may have reached the group since the preview. A user who asked
-/// to resend messages has already accepted duplicates.
+/// Whether [`is_redelivered`] has anything to check.
+pub fn may_be_redelivered(job: &Job, batch: &[Arc<SelectedDeadLetter>]) -> bool {
+    !concerned(job, batch).is_empty()
+}
+
+/// The dead letters that new evidence may concern. A user who asked to resend messages has already
+/// accepted duplicates.
+fn concerned(job: &Job, batch: &[Arc<SelectedDeadLetter>]) -> Vec<Coordinates> {
+    let redeliveries = job.tracker.latest();
+    batch
+        .iter()
+        .filter(|selected| !job.include_replayed && redeliveries.may_concern(selected))
+        .map(|selected| {
+            Coordinates::new(&job.dead_letter_topic, selected.partition, selected.offset)
+        })
+        .collect()
+}
+
+/// Whether any message of the batch may have reached the group since the preview.
 pub async fn is_redelivered(
     job: &Job,
     batch: &[Arc<SelectedDeadLetter>],
 ) -> Result<bool, ScanError> {
-    let redeliveries = job.tracker.latest();
-    let concerned = batch
-        .iter()
-        .filter(|selected| !job.include_replayed && redeliveries.may_concern(selected));
-    let concerned: Vec<_> = concerned
-        .map(|selected| {
-            Coordinates::new(&job.dead_letter_topic, selected.partition, selected.offset)
-        })
-        .collect();
+    let concerned = concerned(job, batch);
     if concerned.is_empty() {
         return Ok(false);
     }

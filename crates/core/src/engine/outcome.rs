@@ -77,8 +77,7 @@ impl<'a> Tally<'a> {
         self.account.sent.count() - self.account.not_returned().count()
     }
 
-    /// An uncertain message does not count as sent, but a consumer that reads uncommitted records
-    /// can fail on it.
+    /// An uncertain message does not count as sent, but a consumer may receive it and fail.
     fn uncertain_returns(&self) -> String {
         match self.account.returned() - self.returned_of_sent() {
             0 => String::new(),
@@ -88,8 +87,13 @@ impl<'a> Tally<'a> {
 
     fn skipped(&self) -> String {
         let skipped = &self.account.skipped;
+        let cause = if self.account.uncertain.count() > 0 {
+            ", as is any that would overtake an uncertain message with its key"
+        } else {
+            ""
+        };
         format!(
-            "{} <was|were> skipped: dead letters {}",
+            "{} <was|were> skipped{cause}: dead letters {}",
             skipped.count(),
             format_offsets(skipped)
         )

@@ -2,6 +2,7 @@
 
 pub mod claim;
 pub(crate) mod decision;
-pub mod recovery;
+mod recovery;
 pub mod registry;
 mod takeover;
+mod target_search;

@@ -27,6 +27,13 @@ pub struct Requests {
     pub give_way: bool,
 }
 
+impl Requests {
+    /// Whether the run is to send no new record.
+    pub fn stops_sending(&self) -> bool {
+        self.suspend || self.cancel || self.release || self.dlq == DlqState::Deleted
+    }
+}
+
 pub fn from_spec(spec: &DLQReplaySpec, dlq: DlqState) -> Requests {
     Requests {
         suspend: spec.suspend,

@@ -1,41 +1,42 @@
-//! Sends the messages of a step. An intent is recorded first (`intent`). Then each batch is
-//! committed in one transaction together with its ledger entry (`transaction`).
+//! Sends the messages of a step, one batch at a time:
 //!
-//! At high rates, the next batch is prepared and its intent recorded while the current batch is in
-//! flight.
+//! 1. The batch is built and checked.
+//! 2. Its `intent` is committed to the ledger.
+//! 3. Its records are written to the targets, outside any transaction (`delivery`).
+//! 4. Its `outcome` is committed, which closes the intent.
+//!
+//! At high rates, the next batch is built while one is in flight, and its intent commits together
+//! with that one's outcome.
 
 pub mod batch;
 pub mod dead_letters;
+mod delivery;
 pub mod editing;
-mod intent;
+pub mod intent;
 mod key_guard;
 pub mod moves;
+mod outcome;
 mod parse;
 mod payloads;
 pub mod rate;
 mod reorder;
-mod room;
 pub mod route;
-mod transaction;
 pub mod unsendable;
 
 use self::batch::{ReplayBatch, Routing};
+use self::intent::IntendedBatch;
 use self::route::LimitsByTopic;
 use self::unsendable::Unsendable;
 use super::accounting::Account;
 use super::settle::sampler;
-use super::steps::{ActiveSteps, POLL_INTERVAL, RecordedState};
+use super::steps::{ActiveSteps, POLL_INTERVAL};
 use super::{Job, Requests, Run, RunError, evidence};
 use crate::api::outcome::Reason;
 use crate::ledger::LedgerEntry;
 use crate::scan::replaced::Replaced;
 use futures::FutureExt;
-use std::sync::Arc;
 use std::time::Duration;
 
-/// An intent covers about this many seconds of sending. If the replay is interrupted and the
-/// target's log cannot show what was sent, the whole intent becomes uncertain.
-const INTENT_SECONDS: u64 = 2;
 /// At this many messages per second or more, the next batch is prepared while the current one is in
 /// flight.
 const PIPELINE_RATE: u64 = 10_000;
@@ -56,48 +57,113 @@ impl Run {
         let Some(steps) = self.phase.steps_mut() else {
             return Ok(());
         };
-        if steps.intended == 0 {
-            return self.record_intent(at_most, requests).await;
-        }
         if let Some(wait) = steps.wait_before_batch(&self.job) {
             self.sleep(wait.min(POLL_INTERVAL)).await;
             return Ok(());
         }
-        self.send_next_batch(replaced, at_most, requests).await
-    }
 
-    async fn record_intent(&mut self, at_most: u64, requests: Requests) -> Result<(), RunError> {
-        let Some(steps) = self.phase.steps_mut() else {
+        let size = steps.batch_size(at_most, requests);
+        let Some(batch) = self.next_batch(size, &replaced).boxed().await? else {
             return Ok(());
         };
-        steps.skip_deleted_dead_letters(&self.job).await?;
-        let seconds = steps.poll_interval(&self.job).as_secs().max(INTENT_SECONDS);
-        let built = self
-            .build_intent(0, at_most.min(requests.per_second * seconds))
+        self.send_batches(batch, at_most, &replaced, requests)
+            .boxed()
             .await?;
-        self.record(vec![LedgerEntry::Intent(built.intent)]).await?;
         if let Some(steps) = self.phase.steps_mut() {
-            steps.intended = built.messages;
+            steps.builder.release_unused_memory(size);
         }
         Ok(())
     }
 
-    /// Reads the next messages of the intent, and sends them unless something has changed meanwhile.
-    async fn send_next_batch(
+    /// Sends `first`, and then each batch that is ready in time. No intent is open afterward, unless
+    /// the ownership is lost.
+    async fn send_batches(
         &mut self,
-        replaced: Arc<Replaced>,
-        at_most: u64,
+        first: IntendedBatch,
+        mut remaining: u64,
+        replaced: &Replaced,
         requests: Requests,
     ) -> Result<(), RunError> {
+        self.record(vec![LedgerEntry::Intent(first.intent.clone())])
+            .await?;
+        let mut current = Some(first);
+        while let Some(batch) = current {
+            remaining = remaining.saturating_sub(batch.messages.len() as u64);
+            let sent = self.deliver(batch, remaining, requests).await?;
+            current = if sent.is_complete() {
+                self.following_batch(remaining, replaced, requests)
+            } else {
+                None
+            };
+            let next_intent = current.as_ref().map(|batch| batch.intent.clone());
+            if let Err(error) = self.record_outcome(sent, next_intent).await {
+                if current.is_some() {
+                    self.owner = None;
+                }
+                return Err(error);
+            }
+        }
+        Ok(())
+    }
+
+    /// Builds and checks the next batch. Returns `None` if something has changed meanwhile.
+    async fn next_batch(
+        &mut self,
+        size: usize,
+        replaced: &Replaced,
+    ) -> Result<Option<IntendedBatch>, RunError> {
+        let Some(mut batch) = self.read_batch(size).await? else {
+            return Ok(None);
+        };
+        let operation = self
+            .progress
+            .begin_operation("checking the target before a batch");
+        self.start_producer().await?;
         let Some(steps) = self.phase.steps_mut() else {
-            return Ok(());
+            return Ok(None);
         };
-        let max_size = if steps.send_singly > 0 {
-            1
-        } else {
-            steps.rate_limiter.batch_size(requests.per_second)
+        steps.skip_deleted_dead_letters(&self.job).await?;
+        let has_group_changed = steps.sample_targets(&self.job, &batch).await?;
+        steps
+            .builder
+            .key_guard
+            .refresh(&self.job, &self.account, &self.progress)
+            .boxed()
+            .await?;
+        // Unchanged topic IDs prove that the records just read came from the previewed topics.
+        sampler::check_topics(&self.job.queue.admin, &self.job.topic_ids()).await?;
+        let is_redelivered = evidence::is_redelivered(&self.job, &batch.dead_letters)
+            .boxed()
+            .await?;
+        drop(operation);
+
+        // The reads above can be slow, and the user may already have been told that the replay is
+        // cancelled.
+        if has_group_changed || self.requests.has_changed().unwrap_or(true) {
+            steps.builder.put_back(batch);
+            return Ok(None);
+        }
+        if is_redelivered {
+            self.end_with(Reason::SelectionChanged, REDELIVERED.into());
+            return Ok(None);
+        }
+        if !self.screen(&mut batch)? {
+            return Ok(None);
+        }
+        Ok(self.intend(batch, replaced))
+    }
+
+    /// Returns `None` while the batch waits for memory.
+    async fn read_batch(&mut self, size: usize) -> Result<Option<ReplayBatch>, RunError> {
+        let Some(steps) = self.phase.steps_mut() else {
+            return Ok(None);
         };
-        let size = rate::avoid_full_fetch_size(max_size.min(at_most).min(steps.intended)) as usize;
+        let operation = self.progress.begin_operation("reading the dead letters");
+        while steps.builder.read_step(size).await? {
+            self.progress.note_response();
+        }
+        drop(operation);
+
         let bytes = steps.builder.memory_for(size);
         let share = steps
             .builder
@@ -108,54 +174,44 @@ impl Run {
             .await
             .is_err()
         {
-            return Ok(());
+            return Ok(None);
         }
-        let operation = self
+
+        let _operation = self
             .progress
             .begin_operation("reading the original messages");
         let routing = routing(&self.job, &self.limits);
-        let mut batch = steps.builder.next(routing, size).await?;
-        if self.job.start.automatic {
-            steps
-                .builder
-                .key_guard
-                .refresh(&self.job, &self.account, &self.progress)
-                .boxed()
-                .await?;
+        Ok(Some(steps.builder.next(routing, size).await?))
+    }
+
+    /// Returns the prepared batch if it can follow at once. One that needs a wait, a poll or a
+    /// decision is left to [`Self::next_batch`]. The topic IDs are checked after the last outcome.
+    fn following_batch(
+        &mut self,
+        remaining: u64,
+        replaced: &Replaced,
+        requests: Requests,
+    ) -> Option<IntendedBatch> {
+        let steps = self.phase.steps_mut()?;
+        let has_turn = steps.wait_before_batch(&self.job).is_none()
+            && steps.recent_observation(&self.job).is_some()
+            && !self.requests.has_changed().unwrap_or(true);
+        // An automatic run reads the targets before each batch.
+        if !has_turn || self.job.start.automatic || self.producer.is_none() {
+            return None;
         }
-        // Unchanged topic IDs prove that the records just read came from the previewed topics.
-        sampler::check_topics(&self.job.queue.admin, &self.job.topic_ids()).await?;
-        let is_redelivered = evidence::is_redelivered(&self.job, &batch.dead_letters)
-            .boxed()
-            .await?;
-        drop(operation);
-        let remaining = at_most.saturating_sub(batch.len() as u64);
-        let intent = self
-            .build_pipelined_intent(batch.len(), remaining, requests)
-            .await?;
-        let Some(steps) = self.phase.steps_mut() else {
-            return Ok(());
-        };
-        // The reads above can be slow, and the user may already have been told that the replay is
-        // cancelled.
-        if self.requests.has_changed().unwrap_or(true) {
+
+        let size = steps.batch_size(remaining, requests);
+        let mut batch = steps.builder.take_prepared(size)?;
+        let is_ready = batch.unsendable.is_empty()
+            && steps.unsampled_targets(&self.job, &batch).is_empty()
+            && !evidence::may_be_redelivered(&self.job, &batch.dead_letters);
+        if !is_ready {
             steps.builder.put_back(batch);
-            steps.recorded = RecordedState::default();
-            return Ok(());
+            return None;
         }
-        if is_redelivered {
-            self.end_with(Reason::SelectionChanged, REDELIVERED.into());
-            return Ok(());
-        }
-        if !self.screen(&mut batch)? {
-            return Ok(());
-        }
-        self.send_batch(batch, replaced, remaining, intent, requests)
-            .await?;
-        if let Some(steps) = self.phase.steps_mut() {
-            steps.builder.release_unused_memory(size);
-        }
-        Ok(())
+        steps.builder.key_guard.apply(&mut batch);
+        self.intend(batch, replaced)
     }
 
     /// Leaves out what must not be sent. Returns false if the replay has ended instead.
@@ -168,23 +224,27 @@ impl Run {
         {
             return Err(RunError::Unsendable { messages });
         }
-        if self.job.start.automatic {
-            // Without live traffic, a step that settles nothing does not grow, so skipping a busy
-            // key could take one step for each of its messages.
-            if self.job.policy.recent_successes == 0
-                && steps.canary.step().is_some_and(|step| step.sent == 0)
-                && steps.builder.key_guard.postpones_all(batch)
-            {
-                self.end_with(Reason::MessagesReturned, KEY_RETURNED.into());
-                return Ok(false);
-            }
-            steps.builder.key_guard.apply(batch);
+        // Without live traffic, a step that settles nothing does not grow, so skipping a busy key
+        // could take one step for each of its messages.
+        if self.job.policy.recent_successes == 0
+            && steps.canary.step().is_some_and(|step| step.sent == 0)
+            && steps.builder.key_guard.postpones_all(batch)
+        {
+            self.end_with(Reason::MessagesReturned, KEY_RETURNED.into());
+            return Ok(false);
         }
+        steps.builder.key_guard.apply(batch);
         Ok(true)
     }
 }
 
 impl ActiveSteps {
+    fn batch_size(&self, at_most: u64, requests: Requests) -> usize {
+        self.rate_limiter
+            .batch_size(requests.per_second)
+            .min(at_most) as usize
+    }
+
     /// Returns how long a broker's quota, or else the rate limit, holds back the next batch.
     fn wait_before_batch(&mut self, job: &Job) -> Option<Duration> {
         let throttles = &job.queue.settings.cluster_state.throttles;
@@ -217,6 +277,5 @@ fn routing<'r>(job: &'r Job, limits: &'r LimitsByTopic) -> Routing<'r> {
     Routing {
         route: &job.route,
         limits,
-        max_per_partition: job.policy.max_per_partition,
     }
 }

@@ -15,6 +15,7 @@ use super::counts::{Outstanding, StepCounts};
 use super::send::batch::BatchBuilder;
 use super::send::dead_letters::DeadLetterReader;
 use super::send::editing::BatchEditor;
+use super::send::intent::TargetEnds;
 use super::send::rate::RateLimiter;
 use super::send::unsendable::Unsendable;
 use super::settle::hold::GracePeriod;
@@ -27,11 +28,11 @@ use super::settle::targets::sample;
 use super::settle::unconfirmed::{UnconfirmedMessages, idle_epoch};
 use super::{Job, RunError};
 use crate::api::{Lag, SettlementReport, StepVerdict};
-use crate::kafka::TopicPartition;
 use crate::kafka::offset_set::PartitionSets;
 use crate::kafka::reader::Fetcher;
-use crate::ledger::{Invalidation, Move, ReplayHistory, Settled};
-use std::collections::{BTreeMap, BTreeSet};
+use crate::ledger::{Intent, Invalidation, Move, ReplayHistory, Settled};
+use crate::time::now;
+use std::collections::BTreeSet;
 use std::time::Duration;
 use tokio::time::Instant;
 
@@ -77,18 +78,12 @@ pub(super) struct ActiveSteps {
     pub taken_back: PartitionSets,
     pub lag_meter: LagMeter,
     pub builder: BatchBuilder,
-    /// For each target partition, a lower bound on the offset of any message that is still to be
-    /// sent.
-    pub target_ends: BTreeMap<TopicPartition, i64>,
-    /// How many messages are covered by the recorded intent and not yet sent or skipped.
-    pub intended: u64,
+    pub target_ends: TargetEnds,
     /// The ledger number of the next batch.
     pub next_batch: u32,
     /// The settled batches, which the next owner does not have to check again.
     pub settled: Option<Settled>,
     pub recorded: RecordedState,
-    /// How many messages to send one per batch, to find the one that a broker rejected.
-    pub send_singly: u64,
     /// A broker rejected one of these messages, so sending must stop. The targets' current limits
     /// may identify which one.
     pub suspects: Vec<Unsendable>,
@@ -167,12 +162,10 @@ impl ActiveSteps {
             taken_back: PartitionSets::new(),
             lag_meter: LagMeter::default(),
             builder,
-            target_ends: BTreeMap::new(),
-            intended: 0,
+            target_ends: TargetEnds::default(),
             next_batch: 0,
             settled: None,
             recorded: RecordedState::default(),
-            send_singly: 0,
             suspects: Vec::new(),
             rate_limiter: RateLimiter::default(),
             finished_steps: Vec::new(),
@@ -187,7 +180,7 @@ impl ActiveSteps {
     }
 
     /// Continues after a producer failure during which no other process owned the topic. `sent`
-    /// holds the moves that committed despite the failure, and `left_out` counts the messages that
+    /// holds the moves that were sent despite the failure, and `left_out` counts the messages that
     /// became uncertain or were skipped.
     pub fn rejoin(
         &mut self,
@@ -198,6 +191,7 @@ impl ActiveSteps {
         left_out: u64,
     ) {
         for (partition, offsets) in target_offsets(sent.iter().copied()) {
+            job.tracker.traffic.add_replayed(&partition, offsets);
             self.watched.add(partition, offsets);
         }
         let count = sent
@@ -205,9 +199,7 @@ impl ActiveSteps {
             .map(|sent_move| sent_move.dlq_offsets.len())
             .sum();
         self.canary.record_batch(count, left_out, self.clock.now());
-        self.intended = 0;
         self.recorded = RecordedState::default();
-        self.rate_limiter.back_off();
         self.next_batch = next_batch_number(history).max(self.next_batch + 1);
         self.builder.restart(
             &job.queue.settings,
@@ -231,6 +223,12 @@ impl ActiveSteps {
             .chain(self.earlier.partitions())
             .count();
         shortest.max(POLL_INTERVAL_PER_PARTITION * u32::try_from(partitions).unwrap_or(u32::MAX))
+    }
+
+    /// The result of the previous poll, unless the next one is due.
+    pub fn recent_observation(&self, job: &Job) -> Option<&Observation> {
+        let (observation, polled_at) = self.last_observation.as_ref()?;
+        (polled_at.elapsed() < self.poll_interval(job)).then_some(observation)
     }
 
     pub fn force_poll(&mut self) {
@@ -370,8 +368,8 @@ impl ActiveSteps {
         })
     }
 
-    /// Returns the settlement state for the next intent and marks it as recorded.
-    pub fn checkpoint(&mut self) -> (Option<Settled>, Option<Invalidation>) {
+    /// Returns an intent without messages that has the settlement state, and marks that as recorded.
+    pub fn checkpoint(&mut self, job: &Job) -> Intent {
         let settled = self.settled.clone();
         let invalidation = self.invalidation();
         let batches = settled.as_ref().map_or(0, |settled| settled.batches);
@@ -379,7 +377,16 @@ impl ActiveSteps {
             settled_batches: batches,
             invalidated: invalidation.is_some(),
         };
-        (settled, invalidation)
+        let step = self.canary.step();
+        Intent {
+            uid: job.start.uid.clone(),
+            step: step.map_or(0, |step| step.number),
+            size: step.map_or(0, |step| step.size),
+            settled,
+            invalidation,
+            at: now(),
+            ..Intent::default()
+        }
     }
 
     /// If the step has just ended, adds it to the finished steps and its messages to those of

@@ -220,6 +220,7 @@ mod tests {
             value: None,
             headers: headers.into_iter().collect(),
             codec: None,
+            producer_id: -1,
         }
     }
 

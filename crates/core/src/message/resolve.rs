@@ -233,6 +233,7 @@ mod tests {
             value,
             headers: Default::default(),
             codec: None,
+            producer_id: -1,
         };
         RecordInfo::new(&record, true)
     }
@@ -512,6 +513,7 @@ mod tests {
             value: value.map(Bytes::copy_from_slice),
             headers: Default::default(),
             codec: None,
+            producer_id: -1,
         };
         let contents = [
             record(None, None),

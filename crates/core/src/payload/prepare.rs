@@ -256,6 +256,7 @@ mod tests {
             value: Some(Bytes::new()),
             headers,
             codec: None,
+            producer_id: -1,
         }
     }
 

@@ -32,9 +32,6 @@ use crate::signed;
 use serde_json::json;
 use std::collections::BTreeMap;
 
-/// Kafka's default for `share.partition.max.record.locks`.
-const DEFAULT_RECORD_LOCKS: i64 = 2000;
-
 /// A preview, and the additional data needed to run it.
 pub struct PreviewPlan {
     pub preview: Preview,
@@ -64,15 +61,12 @@ pub fn plan(
     };
 
     let commits_offsets = application.is_some_and(|application| !application.rule.is_share_group);
-    let mut policy = policy(
+    let policy = policy(
         request.spec,
         settling.map(|group| &group.configs),
         commits_offsets,
     );
     let targets = targets::targets(request, observed, settling_group.as_deref());
-    if (settling_group.is_none() || commits_offsets) && !targets::has_share_group(&targets) {
-        policy.max_per_partition = None;
-    }
     let problems::Evaluation {
         problems,
         skipped,
@@ -186,11 +180,6 @@ pub fn policy(
     configs: Option<&Configs>,
     is_application: bool,
 ) -> Policy {
-    let number = |name, default| {
-        configs
-            .and_then(|configs| configs.number(name))
-            .unwrap_or(default)
-    };
     let redelivery = Redelivery::of(configs);
     let size = |size: i32| u64::from(size.unsigned_abs());
     Policy {
@@ -207,19 +196,7 @@ pub fn policy(
         needs_whole_step: is_application,
         max_returned: spec.canary.max_returned,
         all_at_once: spec.strategy == api::Strategy::AllAtOnce,
-        max_per_partition: Some(max_batch_per_partition(number(
-            "share.partition.max.record.locks",
-            DEFAULT_RECORD_LOCKS,
-        ))),
     }
-}
-
-/// Limits the records that one transaction sends to a partition. In Kafka 4.4, aborted records hold
-/// the record locks of a `read_committed` share group until a later record is acknowledged, and the
-/// group stops fetching once they hold every lock. Two consecutive aborted transactions must
-/// therefore leave some locks free. Other groups are assumed to use the default.
-fn max_batch_per_partition(record_locks: i64) -> usize {
-    (record_locks.clamp(3, DEFAULT_RECORD_LOCKS) * 9 / 20) as usize
 }
 
 fn token(

@@ -493,6 +493,7 @@ mod tests {
             value,
             headers: Default::default(),
             codec: None,
+            producer_id: -1,
         }
     }
 

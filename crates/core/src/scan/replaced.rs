@@ -10,7 +10,7 @@ use crate::kafka::reader::Order;
 use crate::kafka::{Span, TopicId};
 use crate::ledger::DeadLetterActions;
 use crate::ledger::dead_letter::{DeadLetter, DeadLetterId};
-use crate::ledger::{Copied, Evidence, Ledger, LedgerEntry, Position};
+use crate::ledger::{Copied, Evidence, Ledger, LedgerEntry, Position, Replacement};
 use crate::message::redeliveries::{Copies, CopyId, Redeliveries};
 use crate::message::resolve::fingerprint;
 use crate::message::{DuplicateOf, Message, State};
@@ -29,8 +29,8 @@ use std::sync::Arc;
 #[derive(Default)]
 pub struct Replaced {
     group: String,
-    /// The earlier dead letters of each selected one, with their topics.
-    by_selected: BTreeMap<DeadLetterId, Vec<(TopicId, DeadLetterId)>>,
+    /// The earlier dead letters of each selected one.
+    by_selected: BTreeMap<DeadLetterId, Vec<Replacement>>,
     /// All of those, the ones that a copy may correct, and equal copies without a queue, by topic.
     doubted: BTreeMap<TopicId, Copied>,
 }
@@ -63,29 +63,17 @@ impl Replaced {
         Ok(replaced)
     }
 
-    /// Returns the entries to write before the first send, because an aborted batch can reach the
+    /// Returns the entries to write before the first send, because an uncertain message can reach the
     /// group too.
     pub fn entries_before_sending(&self) -> Vec<(TopicId, LedgerEntry)> {
-        self.entries(self.doubted.clone())
+        let entry = |(topic, copied)| (topic, Evidence::of_copies(&self.group, copied, now()));
+        self.doubted.clone().into_iter().map(entry).collect()
     }
 
-    /// Returns the entries to commit together with the send or dismissal of these dead letters.
-    pub fn entries_for(
-        &self,
-        handled: impl Iterator<Item = DeadLetterId>,
-    ) -> Vec<(TopicId, LedgerEntry)> {
-        let mut by_topic = BTreeMap::<TopicId, Copied>::new();
-        for (topic, earlier) in handled.filter_map(|id| self.by_selected.get(&id)).flatten() {
-            earlier.add_to(&mut by_topic.entry(*topic).or_default().closed);
-        }
-        self.entries(by_topic)
-    }
-
-    fn entries(&self, by_topic: BTreeMap<TopicId, Copied>) -> Vec<(TopicId, LedgerEntry)> {
-        by_topic
-            .into_iter()
-            .map(|(topic, copied)| (topic, Evidence::of_copies(&self.group, copied, now())))
-            .collect()
+    /// Returns the earlier dead letters that are closed by sending or dismissing these.
+    pub fn by(&self, handled: impl Iterator<Item = DeadLetterId>) -> Vec<Replacement> {
+        let replaced = handled.filter_map(|id| self.by_selected.get(&id));
+        replaced.flatten().copied().collect()
     }
 
     /// A topic can get a queue later, which would send an equal copy of a selected message again.
@@ -136,7 +124,11 @@ impl Replaced {
                     self.by_selected
                         .entry(*selected)
                         .or_default()
-                        .push((topic.id, id));
+                        .push(Replacement {
+                            letter: *selected,
+                            earlier: id,
+                            topic: topic.id,
+                        });
                 } else if !message.state.may_be_corrected() {
                     return;
                 }

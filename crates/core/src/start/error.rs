@@ -31,12 +31,19 @@ pub enum StartError {
          more. Correct the field that the queue's condition Verified names, or cancel the replay"
     )]
     WrongMapping,
+    #[error(
+        "DLQReplay {replay} has not recorded yet what it last sent to {topic}, and a failure of \
+         those records would look like a new message. This waits for at most five minutes"
+    )]
+    Unrecorded { replay: String, topic: String },
 }
 
 impl StartError {
     pub fn reason(&self) -> Reason {
         if self.is_unreachable() {
             Reason::KafkaUnreachable
+        } else if matches!(self, Self::Unrecorded { .. }) {
+            Reason::WaitingForReplay
         } else {
             Reason::DLQNotReady
         }
@@ -83,6 +90,7 @@ impl StartError {
             | Self::Recovery(_)
             | Self::ClusterNotReady(_)
             | Self::ClusterChanged { .. }
+            | Self::Unrecorded { .. }
             | Self::WrongMapping => false,
         }
     }

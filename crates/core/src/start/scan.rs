@@ -3,8 +3,8 @@
 
 use super::Environment;
 use super::error::StartError;
+use super::unrecorded::check_recorded;
 use crate::api::{self, DLQReplaySpec, Preview};
-use crate::engine::DEFAULT_MAX_MESSAGE_BYTES;
 use crate::engine::ownership::claim::Owner;
 use crate::error::ScanError;
 use crate::kafka::Span;
@@ -68,20 +68,18 @@ impl PreviewScan<'_> {
             .and_then(left_out::restore);
         let skips = || recorded.clone().unwrap_or_default();
         let (mut observed, mut planned) = self.scan_after_commit(skips()).await?;
-        if observed.scan.skipped.needs_recovery
+        if (observed.scan.skipped.needs_recovery
+            || observed.history.open_intents().next().is_some())
             && let Some(ledger) = &observed.ledger
         {
             let queue = self
                 .queue
                 .bind(ledger.clone(), observed.dead_letter_topic.id);
-            Owner::acquire(
-                &queue,
-                &self.env.leadership,
-                &self.env.ownerships,
-                DEFAULT_MAX_MESSAGE_BYTES,
-            )
-            .await?;
+            Owner::acquire(&queue, &self.env.leadership, &self.env.ownerships).await?;
             (observed, planned) = self.scan_after_commit(skips()).await?;
+        }
+        if self.is_automatic {
+            check_recorded(&observed, self.env.leadership.age())?;
         }
         if let Some(expected) = expected
             && expected.token != planned.preview.token

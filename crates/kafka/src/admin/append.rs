@@ -1,5 +1,4 @@
-//! Non-transactional writes, for records that are not part of a replay and for which duplicates are
-//! harmless.
+//! Writes without a producer ID, for records whose duplicates are harmless.
 
 use bytes::Bytes;
 use kafka_protocol::messages::produce_request::{PartitionProduceData, TopicProduceData};

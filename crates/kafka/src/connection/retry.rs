@@ -31,26 +31,13 @@ pub fn all_failed<K, A>(
 pub async fn retry_pending<K, A, F>(
     items: BTreeSet<K>,
     deadline: Deadline,
-    round: impl FnMut(BTreeSet<K>) -> F,
-) -> Result<BTreeMap<K, A>, ConnectionError>
-where
-    K: Ord + Clone,
-    F: Future<Output = Vec<(K, RetryStep<A>)>>,
-{
-    retry_pending_with(Backoff::default(), items, deadline, round).await
-}
-
-/// Like [`retry_pending`], with a custom backoff between rounds.
-pub async fn retry_pending_with<K, A, F>(
-    mut backoff: Backoff,
-    items: BTreeSet<K>,
-    deadline: Deadline,
     mut round: impl FnMut(BTreeSet<K>) -> F,
 ) -> Result<BTreeMap<K, A>, ConnectionError>
 where
     K: Ord + Clone,
     F: Future<Output = Vec<(K, RetryStep<A>)>>,
 {
+    let mut backoff = Backoff::default();
     let mut pending = items;
     let mut done = BTreeMap::new();
     while !pending.is_empty() {

@@ -144,6 +144,7 @@ impl Batch {
                     value,
                     headers,
                     codec: Codec::from_code(self.attributes & CODEC_MASK),
+                    producer_id: self.producer_id,
                 });
             }
         }

@@ -25,6 +25,16 @@ const RECORD_COUNT: usize = 57;
 pub struct Producer {
     pub id: i64,
     pub epoch: i16,
+    pub is_transactional: bool,
+}
+
+impl Producer {
+    /// How the protocol says that there is no producer.
+    pub const NONE: Self = Self {
+        id: -1,
+        epoch: -1,
+        is_transactional: false,
+    };
 }
 
 /// Encodes records for one partition into a record batch.
@@ -38,13 +48,16 @@ pub struct BatchWriter {
 
 impl BatchWriter {
     /// `time` is the first record's timestamp in milliseconds since the epoch, and `sequence` is
-    /// its sequence number. Without a producer, the batch is not transactional.
+    /// its sequence number.
     pub fn new(time: i64, producer: Option<Producer>, sequence: i32) -> Self {
         let mut out = BytesMut::with_capacity(BATCH_OVERHEAD);
-        let no_producer = Producer { id: -1, epoch: -1 };
-        let attributes = if producer.is_some() { TRANSACTIONAL } else { 0 };
         let sequence = if producer.is_some() { sequence } else { -1 };
-        let Producer { id, epoch } = producer.unwrap_or(no_producer);
+        let Producer {
+            id,
+            epoch,
+            is_transactional,
+        } = producer.unwrap_or(Producer::NONE);
+        let attributes = if is_transactional { TRANSACTIONAL } else { 0 };
         // The broker sets the base offset and leader epoch, and `finish` sets the length and
         // checksum.
         out.put_i64(0);
@@ -168,7 +181,11 @@ mod tests {
     use kafka_protocol::records::RecordBatchDecoder;
     use proptest::prelude::*;
 
-    const PRODUCER: Producer = Producer { id: 7, epoch: 3 };
+    const PRODUCER: Producer = Producer {
+        id: 7,
+        epoch: 3,
+        is_transactional: true,
+    };
 
     #[derive(Debug)]
     struct Content {

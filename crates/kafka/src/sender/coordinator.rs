@@ -13,8 +13,7 @@ use kafka_protocol::messages::{
     InitProducerIdRequest, ProducerId, TransactionalId,
 };
 use kafka_protocol::protocol::StrBytes;
-use std::collections::{BTreeMap, BTreeSet};
-use std::sync::Arc;
+use std::collections::BTreeMap;
 
 /// The FindCoordinator key type for transactional IDs.
 const TRANSACTION_KEY_TYPE: i8 = 1;
@@ -49,8 +48,7 @@ impl Coordinator {
         &mut self,
         deadline: Deadline,
     ) -> Result<Producer, RequestError> {
-        self.begin_epoch(Producer { id: -1, epoch: -1 }, deadline)
-            .await
+        self.begin_epoch(Producer::NONE, deadline).await
     }
 
     /// Bumps the producer's epoch, which invalidates all its earlier requests. Fails if the
@@ -74,6 +72,7 @@ impl Coordinator {
         Ok(Producer {
             id: response.producer_id.0,
             epoch: response.producer_epoch,
+            is_transactional: true,
         })
     }
 
@@ -82,7 +81,7 @@ impl Coordinator {
     pub(super) async fn add_partitions(
         &mut self,
         producer: Producer,
-        partitions: &BTreeSet<Arc<TopicPartition>>,
+        partitions: &[&TopicPartition],
         deadline: Deadline,
     ) -> Result<(), (Option<TopicPartition>, RequestError)> {
         let mut topics: BTreeMap<&str, Vec<i32>> = BTreeMap::new();

@@ -5,10 +5,10 @@ use crate::connection::ConnectionError;
 use crate::{ErrorKind, TopicPartition};
 use std::fmt;
 
-/// A failed transaction. Only the next owner of the transactional ID can determine whether it was
-/// committed.
-#[derive(Debug, thiserror::Error)]
+#[derive(Clone, Debug, thiserror::Error)]
 pub enum SendError {
+    #[error("could not get a producer ID: {cause}")]
+    NoProducerId { cause: RequestError },
     #[error("could not take over the transactional id {transactional_id}: {cause}")]
     InitFailed {
         transactional_id: String,
@@ -25,13 +25,13 @@ pub enum SendError {
     },
     #[error("could not begin the transaction: {cause}")]
     BeginFailed { cause: RequestError },
-    /// A record or its target was rejected, and a retry would be rejected too. Brokers reject whole
-    /// record batches and do not always identify the offending record, in which case `index` is the
-    /// batch's first record. Callers that need the exact record must check beforehand for records
-    /// above the topic's `max.message.bytes` and for null keys in compacted topics.
-    #[error("record {index} of the transaction was rejected by {target}: {broker_error}")]
+    /// A record batch or its target was rejected, and a retry would be rejected too. One record is
+    /// enough for that. Callers that need to know which must check beforehand for records above the
+    /// topic's `max.message.bytes` and for null keys in compacted topics.
+    #[error("{target} rejected a record batch: {broker_error}")]
     Rejected {
-        index: usize,
+        /// The indexes of the batch's records.
+        records: Vec<usize>,
         target: TopicPartition,
         broker_error: BrokerError,
     },
@@ -40,12 +40,8 @@ pub enum SendError {
         target: TopicPartition,
         cause: RequestError,
     },
-    #[error("records for {target} were acknowledged without an offset")]
-    MissingOffset { target: TopicPartition },
     #[error("the outcome of the transaction commit is unknown: {cause}")]
     CommitUnknown { cause: RequestError },
-    #[error("the sender task ended unexpectedly")]
-    TaskEnded,
 }
 
 /// The cause of a failed request.
@@ -78,9 +74,13 @@ pub enum Rejection {
 
 impl SendError {
     /// Only a rejected record or target is `Terminal`. After a `Transient` error, fencing included,
-    /// a new sender may succeed.
+    /// a new producer may succeed.
     pub fn kind(&self) -> ErrorKind {
-        if self.denied_transactional_id().is_some() {
+        let is_denied = matches!(
+            self,
+            Self::NoProducerId { cause: RequestError::Broker(broker_error) } if broker_error.is_not_authorized()
+        );
+        if is_denied || self.denied_transactional_id().is_some() {
             return ErrorKind::Denied;
         }
         match self.rejection() {

@@ -1,152 +1,233 @@
-//! Writes record batches to their partition leaders.
+//! Sends record batches to their partition leaders, once, and says what each response proves.
 //!
-//! Each partition has at most one batch in flight, and a retried batch keeps its sequence number,
-//! so it can be neither duplicated nor reordered. A recreated topic has no sequence state, so the
-//! topic ID is checked before each retry.
+//! A recreated topic has no sequence state, and would take a retry for a new batch. So a request
+//! names the topic by its ID where it can, and the ID is also checked whenever a leader is looked
+//! up, as it is before each retry.
 
-use super::INITIAL_BACKOFF;
-use super::error::RequestError;
+use super::error::{Rejection, RequestError, classify_rejection};
 use super::queue::Batches;
 use crate::admin::{ACKS_ALL, Admin, BrokerError};
 use crate::connection::{
-    Backoff, Call, Deadline, RetryStep, Route, all_failed, retry_pending_with, topic_name,
+    Call, Connection, ConnectionError, Deadline, RetryStep, Route, topic_name,
 };
 use crate::settings::Settings;
 use crate::{TopicId, TopicPartition};
 use bytes::{Bytes, BytesMut};
 use futures::future::join_all;
-use kafka_protocol::ResponseError::UnknownTopicId;
+use kafka_protocol::ResponseError;
 use kafka_protocol::messages::produce_request::{PartitionProduceData, TopicProduceData};
+use kafka_protocol::messages::produce_response::PartitionProduceResponse;
 use kafka_protocol::messages::{ApiKey, ProduceRequest, ProduceResponse, TransactionalId};
-use kafka_protocol::protocol::Encodable;
 use parking_lot::Mutex;
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::BTreeMap;
 use std::time::Duration;
 
 /// Several connections let writes overlap, because a broker handles one request per connection at a
 /// time.
 const CONNECTIONS_PER_BROKER: usize = 3;
-/// An open transaction does not wait out a longer throttle time, because it blocks readers and
-/// could time out. It finishes on a new connection instead, and the caller waits before the next
-/// transaction.
+/// A write does not wait out a longer throttle time, because an open transaction blocks readers and
+/// could time out. It uses a new connection instead, and the caller waits before its next records.
 const MAX_THROTTLE_WAIT: Duration = Duration::from_secs(1);
 
-/// A record batch's base offset, or the leader's error.
-pub(super) type ProduceResult = Result<i64, Rejected>;
-pub(super) type Outcomes = BTreeMap<TopicPartition, ProduceResult>;
-type Attempts = Vec<(TopicPartition, RetryStep<ProduceResult>)>;
+/// In later versions a transactional request registers its own partitions, which only some clusters
+/// support (KIP-890).
+const LAST_TRANSACTIONAL_VERSION: i16 = 11;
+/// This version names topics by ID (Kafka 4.1).
+const LAST_VERSION: i16 = 13;
+
+/// A record batch's base offset, or why it has none.
+pub(super) type Attempt = Result<i64, Failure>;
+type Attempts = Vec<(TopicPartition, Attempt)>;
 
 #[derive(Clone, Debug)]
-pub(super) struct Rejected {
-    pub broker_error: BrokerError,
-    /// The offending record's index in the batch, or 0 if the leader does not report it.
-    pub record: usize,
+pub(super) struct Failure {
+    pub cause: RequestError,
+    pub may_have_written: bool,
+    /// Whether the leader would respond to a retry in the same way.
+    pub is_final: bool,
+}
+
+impl Failure {
+    /// The request was not made, but a later one may be.
+    fn not_sent(cause: RequestError) -> Self {
+        Self {
+            cause,
+            may_have_written: false,
+            is_final: false,
+        }
+    }
+
+    fn no_response(error: ConnectionError) -> Self {
+        Self {
+            may_have_written: error.may_have_executed(),
+            ..Self::not_sent(RequestError::Connection(error))
+        }
+    }
+
+    fn responded(broker_error: BrokerError) -> Self {
+        Self {
+            may_have_written: !precedes_append(&broker_error),
+            is_final: !broker_error.is_retriable_at_leader(),
+            cause: RequestError::Broker(broker_error),
+        }
+    }
+}
+
+/// Whether leaders return this error only before they append. Most others, such as
+/// NOT_LEADER_OR_FOLLOWER, can also end the wait for the replicas.
+fn precedes_append(broker_error: &BrokerError) -> bool {
+    use ResponseError::*;
+    let early = [
+        InvalidTopicException,
+        UnknownTopicId,
+        NotEnoughReplicas,
+        OutOfOrderSequenceNumber,
+        UnknownProducerId,
+        InvalidProducerEpoch,
+    ];
+    early.iter().any(|error| error.code() == broker_error.code)
+        || classify_rejection(broker_error).is_some_and(|rejection| rejection != Rejection::Topic)
 }
 
 pub(super) struct Leaders {
     clients: [Admin; CONNECTIONS_PER_BROKER],
-    /// The ID that each topic had at the first write to it.
+    transactional_id: Option<TransactionalId>,
+    /// The ID that each topic must have. Any other topic is added at the first write to it.
     topic_ids: Mutex<BTreeMap<String, TopicId>>,
 }
 
 impl Leaders {
-    pub(super) fn new(settings: &Settings) -> Self {
+    pub(super) fn new(
+        settings: &Settings,
+        transactional_id: Option<TransactionalId>,
+        topic_ids: BTreeMap<String, TopicId>,
+    ) -> Self {
         Self {
-            clients: std::array::from_fn(|_| Admin::connect(settings)),
-            topic_ids: Mutex::default(),
+            clients: connect(settings),
+            transactional_id,
+            topic_ids: Mutex::new(topic_ids),
         }
     }
 
-    /// Retries each batch until its leader accepts or rejects it, or the deadline passes.
-    pub(super) async fn write(
-        &self,
-        id: &TransactionalId,
-        batches: &Batches,
-        deadline: Deadline,
-    ) -> Result<Outcomes, RequestError> {
-        let round = |pending| self.round(id, batches, pending, deadline);
-        let all = batches.keys().map(|tp| TopicPartition::clone(tp)).collect();
-        // A leader may need a few milliseconds to write the previous transaction's marker.
-        let backoff = Backoff::starting_at(INITIAL_BACKOFF);
-        retry_pending_with(backoff, all, deadline, round)
-            .await
-            .map_err(RequestError::Connection)
+    pub(super) fn reconnect(&mut self, settings: &Settings) {
+        self.clients = connect(settings);
     }
 
-    async fn round(
-        &self,
-        id: &TransactionalId,
-        batches: &Batches,
-        pending: BTreeSet<TopicPartition>,
-        deadline: Deadline,
-    ) -> Attempts {
+    /// The connection that looks up the leaders.
+    pub(super) fn connection(&self) -> &Connection {
+        &self.clients[0].connection
+    }
+
+    /// Returns one attempt for each batch.
+    pub(super) async fn write(&self, batches: &Batches, deadline: Deadline) -> Attempts {
         for client in &self.clients {
             client.connection.close_throttled(MAX_THROTTLE_WAIT);
         }
-        let metadata_client = &self.clients[0];
-        let (mut by_leader, leaderless) = match metadata_client.by_leader(&pending, deadline).await
-        {
-            Ok(grouped) => grouped,
-            Err(error) => return all_failed(pending, &error),
-        };
-        let mut attempts = self.reject_recreated(&mut by_leader);
+        let (by_leader, mut attempts) = self.find_leaders(batches, deadline).await;
         let requests =
             by_connection(by_leader)
                 .into_iter()
-                .map(|((leader, client), partitions)| async move {
-                    let request = request(id, batches, &partitions, deadline);
-                    let connection = &self.clients[client].connection;
-                    match connection
-                        .attempt(Route::Broker(leader), &request, deadline)
-                        .await
-                    {
-                        Ok(response) => read(&response),
-                        Err(error) => {
-                            connection.invalidate_brokers();
-                            all_failed(partitions, &error)
-                        }
-                    }
+                .map(|((leader, client), partitions)| {
+                    self.request(leader, client, partitions, batches, deadline)
                 });
-        let rejected = |(tp, attempt)| match attempt {
-            RetryStep::Done(Err(broker_error)) | RetryStep::Retry(Err(broker_error)) => {
-                Some((tp, classify(broker_error, 0)))
-            }
-            _ => None,
-        };
-        attempts.extend(leaderless.into_iter().filter_map(rejected));
         attempts.extend(join_all(requests).await.into_iter().flatten());
-        for (tp, attempt) in &attempts {
-            if !matches!(attempt, RetryStep::Done(_)) {
-                metadata_client.connection.invalidate_leader(tp);
-            }
+
+        for (tp, _) in attempts.iter().filter(|(_, attempt)| attempt.is_err()) {
+            self.connection().invalidate_leader(tp);
         }
         attempts
     }
 
-    /// Removes and rejects the partitions of recreated topics. Each retry looks up leaders again,
-    /// which also refreshes topic IDs.
+    /// Also returns the failures of the partitions that cannot be written to.
+    async fn find_leaders(
+        &self,
+        batches: &Batches,
+        deadline: Deadline,
+    ) -> (BTreeMap<i32, Vec<TopicPartition>>, Attempts) {
+        let partitions = batches.keys().map(|tp| TopicPartition::clone(tp)).collect();
+        let (mut by_leader, leaderless) =
+            match self.clients[0].by_leader(&partitions, deadline).await {
+                Ok(grouped) => grouped,
+                Err(error) => {
+                    let failure = Failure::not_sent(RequestError::Connection(error));
+                    return (BTreeMap::new(), all_failed(partitions, &failure));
+                }
+            };
+
+        let mut attempts = self.reject_recreated(&mut by_leader);
+        for (tp, step) in leaderless {
+            if let RetryStep::Done(Err(broker_error)) | RetryStep::Retry(Err(broker_error)) = step {
+                let failure = Failure {
+                    may_have_written: false,
+                    ..Failure::responded(broker_error)
+                };
+                attempts.push((tp, Err(failure)));
+            }
+        }
+        (by_leader, attempts)
+    }
+
+    /// Removes and rejects the partitions of recreated topics.
     fn reject_recreated(&self, by_leader: &mut BTreeMap<i32, Vec<TopicPartition>>) -> Attempts {
         let mut ids = self.topic_ids.lock();
         let mut is_recreated = |tp: &mut TopicPartition| {
-            let current_id = self.clients[0].connection.topic_id_of(tp);
-            current_id.is_some_and(|current_id| {
+            self.connection().topic_id_of(tp).is_some_and(|current_id| {
                 *ids.entry(tp.topic.clone()).or_insert(current_id) != current_id
             })
         };
-        let rejected = Rejected {
-            broker_error: BrokerError::new(UnknownTopicId.code(), None),
-            record: 0,
+        let failure = Failure {
+            is_final: true,
+            ..Failure::responded(BrokerError::new(ResponseError::UnknownTopicId.code(), None))
         };
+
         let mut attempts = Attempts::new();
         for partitions in by_leader.values_mut() {
-            attempts.extend(
-                partitions
-                    .extract_if(.., &mut is_recreated)
-                    .map(|tp| (tp, RetryStep::Done(Err(rejected.clone())))),
-            );
+            let recreated = partitions.extract_if(.., &mut is_recreated);
+            attempts.extend(all_failed(recreated, &failure));
         }
         attempts
     }
+
+    async fn request(
+        &self,
+        leader: i32,
+        client: usize,
+        partitions: Vec<TopicPartition>,
+        batches: &Batches,
+        deadline: Deadline,
+    ) -> Attempts {
+        let ids = self.topic_ids.lock().clone();
+        let request = produce_request(&ids, batches, &partitions)
+            .with_transactional_id(self.transactional_id.clone())
+            .with_timeout_ms(deadline.milliseconds());
+        let (connection, route) = (&self.clients[client].connection, Route::Broker(leader));
+        let response = if self.transactional_id.is_some() {
+            let call = Produce::<LAST_TRANSACTIONAL_VERSION>(request);
+            connection.attempt(route, &call, deadline).await
+        } else {
+            let call = Produce::<LAST_VERSION>(request);
+            connection.attempt(route, &call, deadline).await
+        };
+
+        match response {
+            Ok(response) => read(&response, &ids, partitions),
+            Err(error) => {
+                connection.invalidate_brokers();
+                all_failed(partitions, &Failure::no_response(error))
+            }
+        }
+    }
+}
+
+fn connect(settings: &Settings) -> [Admin; CONNECTIONS_PER_BROKER] {
+    std::array::from_fn(|_| Admin::connect(settings))
+}
+
+fn all_failed(partitions: impl IntoIterator<Item = TopicPartition>, failure: &Failure) -> Attempts {
+    partitions
+        .into_iter()
+        .map(|tp| (tp, Err(failure.clone())))
+        .collect()
 }
 
 fn by_connection(
@@ -164,23 +245,16 @@ fn by_connection(
     by_connection
 }
 
-/// Produce, limited to the versions in which the client registers partitions with the coordinator
-/// (before part 2 of KIP-890). Every cluster accepts these, regardless of transaction.version.
-struct Produce(ProduceRequest);
+/// Produce, up to version `LAST`.
+struct Produce<const LAST: i16>(ProduceRequest);
 
-impl Call for Produce {
+impl<const LAST: i16> Call for Produce<LAST> {
     type Response = ProduceResponse;
     const API: ApiKey = ApiKey::Produce;
-    const VERSIONS: (i16, i16) = (9, 11);
+    const VERSIONS: (i16, i16) = (9, LAST);
     const USES_PRODUCE_CONNECTION: bool = false;
 
     fn write(&self, out: &mut BytesMut, version: i16) -> Result<(), String> {
-        // Growing the buffer would copy the record batches again.
-        out.reserve(
-            self.0
-                .compute_size(version)
-                .map_err(|error| error.to_string())?,
-        );
         self.0.write(out, version)
     }
 
@@ -189,12 +263,11 @@ impl Call for Produce {
     }
 }
 
-fn request(
-    id: &TransactionalId,
+fn produce_request(
+    ids: &BTreeMap<String, TopicId>,
     batches: &Batches,
     partitions: &[TopicPartition],
-    deadline: Deadline,
-) -> Produce {
+) -> ProduceRequest {
     let mut topics: BTreeMap<&str, Vec<PartitionProduceData>> = BTreeMap::new();
     for tp in partitions {
         let data = PartitionProduceData::default()
@@ -202,56 +275,83 @@ fn request(
             .with_records(batches.get(tp).map(|batch| batch.bytes.clone()));
         topics.entry(&tp.topic).or_default().push(data);
     }
-    let topic = |(name, data)| {
+    let topic = |(name, data): (&str, _)| {
         TopicProduceData::default()
             .with_name(topic_name(name))
+            .with_topic_id(ids.get(name).copied().unwrap_or_default())
             .with_partition_data(data)
     };
-    let request = ProduceRequest::default()
-        .with_transactional_id(Some(id.clone()))
-        .with_acks(ACKS_ALL);
-    Produce(
-        request
-            .with_timeout_ms(deadline.milliseconds())
-            .with_topic_data(topics.into_iter().map(topic).collect()),
-    )
+    ProduceRequest::default()
+        .with_acks(ACKS_ALL)
+        .with_topic_data(topics.into_iter().map(topic).collect())
 }
 
-fn read(response: &ProduceResponse) -> Attempts {
-    let mut attempts = Attempts::new();
-    for topic in &response.responses {
-        for partition in &topic.partition_responses {
-            let offender = partition.record_errors.first();
-            let message = offender.and_then(|record| record.batch_index_error_message.as_deref());
-            let broker_error = BrokerError::from_code(
-                partition.error_code,
-                message.or(partition.error_message.as_deref()),
-            );
-            let record = offender
-                .and_then(|record| usize::try_from(record.batch_index).ok())
-                .unwrap_or(0);
-            let attempt = broker_error
-                .map_or(RetryStep::Done(Ok(partition.base_offset)), |broker_error| {
-                    classify(broker_error, record)
-                });
-            attempts.push((
-                TopicPartition::new(topic.name.as_str(), partition.index),
-                attempt,
-            ));
-        }
+fn read(
+    response: &ProduceResponse,
+    ids: &BTreeMap<String, TopicId>,
+    partitions: Vec<TopicPartition>,
+) -> Attempts {
+    let attempt = |tp: &TopicPartition| {
+        let result = response
+            .responses
+            .iter()
+            .filter(|topic| {
+                topic.name.as_str() == tp.topic || ids.get(&tp.topic) == Some(&topic.topic_id)
+            })
+            .flat_map(|topic| &topic.partition_responses)
+            .find(|result| result.index == tp.partition);
+        result.map_or_else(|| Err(without_offset()), read_partition)
+    };
+    partitions
+        .into_iter()
+        .map(|tp| {
+            let attempt = attempt(&tp);
+            (tp, attempt)
+        })
+        .collect()
+}
+
+fn read_partition(result: &PartitionProduceResponse) -> Attempt {
+    let offender = result.record_errors.first();
+    let message = offender.and_then(|record| record.batch_index_error_message.as_deref());
+    let message = message.or(result.error_message.as_deref());
+    match BrokerError::from_code(result.error_code, message) {
+        Some(broker_error) => Err(Failure::responded(broker_error)),
+        None if result.base_offset < 0 => Err(without_offset()),
+        None => Ok(result.base_offset),
     }
-    attempts
 }
 
-fn classify(broker_error: BrokerError, record: usize) -> RetryStep<ProduceResult> {
-    let is_retriable = broker_error.is_retriable_at_leader();
-    let rejected = Err(Rejected {
-        broker_error,
-        record,
-    });
-    if is_retriable {
-        RetryStep::Retry(rejected)
-    } else {
-        RetryStep::Done(rejected)
+/// The broker has treated the batch as a duplicate without reporting its offset, or has omitted it.
+fn without_offset() -> Failure {
+    let code = ResponseError::UnknownServerError.code();
+    Failure::responded(BrokerError::new(code, Some("the response has no offset")))
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn only_errors_from_before_the_append_prove_that_nothing_was_written() {
+        use ResponseError::*;
+        let rows = [
+            (MessageTooLarge, false),
+            (InvalidTimestamp, false),
+            (TopicAuthorizationFailed, false),
+            (NotEnoughReplicas, false),
+            (UnknownTopicId, false),
+            (NotEnoughReplicasAfterAppend, true),
+            (NotLeaderOrFollower, true),
+            (UnknownTopicOrPartition, true),
+            (RequestTimedOut, true),
+            (KafkaStorageError, true),
+            (DuplicateSequenceNumber, true),
+            (Unknown(4711), true),
+        ];
+        for (error, may_have_written) in rows {
+            let failure = Failure::responded(BrokerError::new(error.code(), None));
+            assert_eq!(failure.may_have_written, may_have_written, "{error}");
+        }
     }
 }

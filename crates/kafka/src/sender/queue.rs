@@ -1,4 +1,4 @@
-//! Splits a transaction's records into record batches, in order per partition. It performs no I/O.
+//! Splits records into record batches, in order per partition. It performs no I/O.
 
 use super::{Acknowledgment, OutgoingRecord};
 use crate::TopicPartition;
@@ -15,29 +15,24 @@ const MAX_IN_FLIGHT_BYTES: usize = 16 << 20;
 /// timestamp delta and length.
 const MAX_DELTA_BYTES: usize = 13;
 
-/// With this many records for one partition, the last gets its own record batch. Share consumers
-/// fetch whole batches, and Kafka's console consumer stalls when a fetch ends just before a
-/// transaction marker.
-const SEPARATE_LAST_THRESHOLD: usize = 100;
-
 /// The producer's next sequence number for each partition, which brokers use to discard duplicates.
 #[derive(Default)]
 pub(super) struct Sequences(HashMap<TopicPartition, i32>);
 
 impl Sequences {
-    fn next(&self, tp: &TopicPartition) -> i32 {
-        self.0.get(tp).copied().unwrap_or(0)
+    /// The sequence number of the record that follows `count` more. It wraps from `i32::MAX` to 0.
+    fn after(&self, tp: &TopicPartition, count: usize) -> i32 {
+        let next = self.0.get(tp).copied().unwrap_or(0);
+        next.wrapping_add(count as i32) & i32::MAX
     }
 
-    /// Sequence numbers wrap from `i32::MAX` to 0.
-    fn advance(&mut self, tp: &TopicPartition, by: i32) {
-        let next = self.next(tp).wrapping_add(by) & i32::MAX;
-        self.0.insert(tp.clone(), next);
+    fn advance(&mut self, tp: &TopicPartition, count: usize) {
+        self.0.insert(tp.clone(), self.after(tp, count));
     }
 }
 
-pub(super) struct Queue<'r> {
-    records: &'r [OutgoingRecord],
+pub(super) struct Queue {
+    records: Vec<OutgoingRecord>,
     partitions: BTreeMap<Arc<TopicPartition>, Pending>,
     offsets: Vec<i64>,
     /// Whether the record batches are compressed.
@@ -50,6 +45,7 @@ struct Pending {
     indexes: Vec<usize>,
     /// How many of them are already in record batches.
     batched: usize,
+    acknowledged: usize,
 }
 
 impl Pending {
@@ -65,8 +61,7 @@ impl Pending {
         max_bytes: usize,
         now: i64,
     ) {
-        let end = self.indexes.len() - usize::from(self.indexes.len() >= SEPARATE_LAST_THRESHOLD);
-        let next = self.indexes[self.batched..end.max(self.batched + 1)]
+        let next = self.indexes[self.batched..]
             .iter()
             .map(|index| &records[*index]);
         if let Some(compressed) = &self.next(records).compressed {
@@ -92,16 +87,17 @@ impl Pending {
 }
 
 /// An encoded record batch for one partition.
+#[derive(Clone)]
 pub(super) struct OutgoingBatch {
     pub bytes: Bytes,
     /// The batch's range within the partition's records.
-    records: Range<usize>,
+    pub records: Range<usize>,
 }
 
 pub(super) type Batches = BTreeMap<Arc<TopicPartition>, OutgoingBatch>;
 
-impl<'r> Queue<'r> {
-    pub(super) fn new(records: &'r [OutgoingRecord]) -> Self {
+impl Queue {
+    pub(super) fn new(records: Vec<OutgoingRecord>) -> Self {
         let mut partitions: BTreeMap<Arc<TopicPartition>, Pending> = BTreeMap::new();
         for (index, record) in records.iter().enumerate() {
             match partitions.get_mut(&record.to) {
@@ -110,15 +106,15 @@ impl<'r> Queue<'r> {
                     record.to.clone(),
                     Pending {
                         indexes: vec![index],
-                        batched: 0,
+                        ..Pending::default()
                     },
                 )),
             }
         }
         Self {
+            offsets: vec![-1; records.len()],
             records,
             partitions,
-            offsets: vec![-1; records.len()],
             compresses: false,
         }
     }
@@ -130,8 +126,23 @@ impl<'r> Queue<'r> {
         }
     }
 
-    pub(super) fn partitions(&self) -> impl Iterator<Item = &Arc<TopicPartition>> {
-        self.partitions.keys()
+    pub(super) fn partitions(&self) -> impl Iterator<Item = &TopicPartition> {
+        self.partitions.keys().map(Arc::as_ref)
+    }
+
+    /// The indexes of the partition's records among all records.
+    pub(super) fn indexes_of(&self, tp: &TopicPartition) -> &[usize] {
+        self.partitions
+            .get(tp)
+            .map_or(&[], |pending| &pending.indexes)
+    }
+
+    /// The oldest timestamp among the records that have one of their own.
+    pub(super) fn oldest_timestamp(&self) -> Option<i64> {
+        self.records
+            .iter()
+            .filter_map(|record| record.timestamp)
+            .min()
     }
 
     /// Encodes the next record batch of each partition. `now` is in milliseconds since the epoch.
@@ -139,7 +150,7 @@ impl<'r> Queue<'r> {
     pub(super) fn next_batches(
         &mut self,
         producer: Producer,
-        sequences: &mut Sequences,
+        sequences: &Sequences,
         max_bytes: usize,
         now: i64,
     ) -> Batches {
@@ -153,16 +164,16 @@ impl<'r> Queue<'r> {
             if size >= MAX_IN_FLIGHT_BYTES {
                 break;
             }
-            let base_timestamp = pending.next(self.records).timestamp.unwrap_or(now);
-            let mut writer = BatchWriter::new(base_timestamp, Some(producer), sequences.next(tp));
-            pending.fill(&mut writer, self.records, max_bytes, now);
+            let base_timestamp = pending.next(&self.records).timestamp.unwrap_or(now);
+            let sequence = sequences.after(tp, pending.batched);
+            let mut writer = BatchWriter::new(base_timestamp, Some(producer), sequence);
+            pending.fill(&mut writer, &self.records, max_bytes, now);
             if self.compresses {
                 writer.compress();
             }
             let records = pending.batched..pending.batched + writer.count() as usize;
             pending.batched = records.end;
             size += writer.size();
-            sequences.advance(tp, writer.count());
             batches.insert(
                 tp.clone(),
                 OutgoingBatch {
@@ -174,59 +185,25 @@ impl<'r> Queue<'r> {
         batches
     }
 
-    /// Undoes `unsent`, the most recently encoded batches, and drops all pending records except a
-    /// final one that needs its own batch.
-    pub(super) fn cut_short(&mut self, unsent: &Batches, sequences: &mut Sequences) {
-        for (tp, pending) in &mut self.partitions {
-            if let Some(batch) = unsent.get(tp) {
-                pending.batched = batch.records.start;
-                sequences.advance(tp, -(batch.records.len() as i32));
-            }
-            pending.indexes.truncate(
-                pending.batched + usize::from(pending.batched + 1 >= SEPARATE_LAST_THRESHOLD),
-            );
-        }
-    }
-
-    /// The index, among all records, of the partition's first record.
-    pub(super) fn first_index_of(&self, tp: &TopicPartition) -> usize {
-        self.partitions
-            .get(tp)
-            .and_then(|pending| pending.indexes.first())
-            .copied()
-            .unwrap_or(0)
-    }
-
-    /// Converts an index within a record batch to an index among all records.
-    pub(super) fn index_of(
-        &self,
-        tp: &TopicPartition,
-        batch: &OutgoingBatch,
-        record: usize,
-    ) -> usize {
-        let indexes = self
-            .partitions
-            .get(tp)
-            .map(|pending| &pending.indexes[batch.records.clone()]);
-        indexes
-            .and_then(|indexes| indexes.get(record).or(indexes.first()))
-            .copied()
-            .unwrap_or(0)
-    }
-
     /// Records that the batch was written starting at `offset`.
     pub(super) fn acknowledge(&mut self, tp: &TopicPartition, batch: &OutgoingBatch, offset: i64) {
-        let Some(pending) = self.partitions.get(tp) else {
+        let Some(pending) = self.partitions.get_mut(tp) else {
             return;
         };
+        pending.acknowledged = batch.records.end;
         let indexes = pending.indexes[batch.records.clone()].iter();
         for (index, offset) in indexes.zip(offset..) {
             self.offsets[*index] = offset;
         }
     }
 
-    /// Returns the acknowledgments of the written records, in their original order.
-    pub(super) fn finish(self) -> Vec<Acknowledgment> {
+    /// Returns the acknowledgments of the written records, in their original order, and advances the
+    /// sequence numbers past them.
+    pub(super) fn finish(self, sequences: &mut Sequences) -> Vec<Acknowledgment> {
+        for (tp, pending) in &self.partitions {
+            sequences.advance(tp, pending.acknowledged);
+        }
+
         let written = self
             .offsets
             .into_iter()
@@ -248,7 +225,11 @@ mod tests {
     use crate::record::BATCH_OVERHEAD;
     use kafka_protocol::records::RecordBatchDecoder;
 
-    const PRODUCER: Producer = Producer { id: 7, epoch: 3 };
+    const PRODUCER: Producer = Producer {
+        id: 7,
+        epoch: 3,
+        is_transactional: false,
+    };
 
     fn record(to: &Arc<TopicPartition>, bytes: usize) -> OutgoingRecord {
         OutgoingRecord::new(to.clone(), None, Some(vec![b'v'; bytes].into()))
@@ -278,8 +259,8 @@ mod tests {
         ];
         let mut sequences = Sequences::default();
         for round in 0..2 {
-            let mut queue = Queue::new(&records);
-            let mut next = || queue.next_batches(PRODUCER, &mut sequences, BATCH_OVERHEAD + 200, 1);
+            let mut queue = Queue::new(records.to_vec());
+            let mut next = || queue.next_batches(PRODUCER, &sequences, BATCH_OVERHEAD + 200, 1);
             let [first, second, third, none] = [next(), next(), next(), next()];
             assert_eq!(
                 (read(&first[&a]), read(&first[&b])),
@@ -294,10 +275,7 @@ mod tests {
                 (read(&third[&a]), third.len(), none.len()),
                 ((vec![30, 40], 4 * round + 2), 1, 0)
             );
-            assert_eq!(
-                [0, 1, 9].map(|record| queue.index_of(&a, &third[&a], record)),
-                [3, 4, 3]
-            );
+            assert_eq!(queue.indexes_of(&a)[third[&a].records.clone()], [3, 4]);
             for (tp, batch, offset) in [
                 (&a, &first, 5),
                 (&b, &first, 70),
@@ -306,7 +284,11 @@ mod tests {
             ] {
                 queue.acknowledge(tp, &batch[tp], offset);
             }
-            let offsets: Vec<_> = queue.finish().into_iter().map(|ack| ack.offset).collect();
+            let offsets: Vec<_> = queue
+                .finish(&mut sequences)
+                .into_iter()
+                .map(|ack| ack.offset)
+                .collect();
             assert_eq!(offsets, [5, 70, 6, 8, 9, 71]);
         }
     }
@@ -316,8 +298,8 @@ mod tests {
         let tp = Arc::new(TopicPartition::new("orders", 0));
         let records = vec![record(&tp, 50); 300];
         for max_bytes in 5_000..5_060 {
-            let (mut queue, mut sequences) = (Queue::new(&records), Sequences::default());
-            let batch = &queue.next_batches(PRODUCER, &mut sequences, max_bytes, 1)[&tp];
+            let (mut queue, sequences) = (Queue::new(records.to_vec()), Sequences::default());
+            let batch = &queue.next_batches(PRODUCER, &sequences, max_bytes, 1)[&tp];
             assert!(
                 batch.bytes.len() <= max_bytes && batch.records.len() > 70,
                 "{max_bytes}: {}",
@@ -327,31 +309,31 @@ mod tests {
     }
 
     #[test]
-    fn cut_short_keeps_sequence_and_separates_last_record() {
+    fn batch_that_was_only_encoded_takes_no_sequence_numbers() {
         let tp = Arc::new(TopicPartition::new("orders", 0));
-        let records = vec![record(&tp, 50); 900];
-        let (mut queue, mut sequences) = (Queue::new(&records), Sequences::default());
-        let [first, unsent] =
-            [(); 2].map(|()| queue.next_batches(PRODUCER, &mut sequences, 10_000, 1));
-        queue.cut_short(&unsent, &mut sequences);
-        let [last, none] =
-            [(); 2].map(|()| queue.next_batches(PRODUCER, &mut sequences, 10_000, 1));
+        let mut queue = Queue::new(vec![record(&tp, 50); 900]);
+        let mut sequences = Sequences::default();
+        let [first, _unsent] =
+            [(); 2].map(|()| queue.next_batches(PRODUCER, &sequences, 10_000, 1));
         let written = first[&tp].records.len();
-        assert_eq!(
-            (read(&last[&tp]), none.len()),
-            ((vec![50], written as i32), 0)
-        );
         queue.acknowledge(&tp, &first[&tp], 0);
-        queue.acknowledge(&tp, &last[&tp], 500);
-        assert!(queue.finish().iter().map(|ack| ack.index).eq(0..=written));
+
+        assert!(
+            queue
+                .finish(&mut sequences)
+                .iter()
+                .map(|ack| ack.index)
+                .eq(0..written)
+        );
+        assert_eq!(sequences.after(&tp, 0), written as i32);
     }
 
     #[test]
     fn sequence_wraps_to_zero() {
         let (tp, mut sequences) = (TopicPartition::new("orders", 0), Sequences::default());
-        sequences.advance(&tp, i32::MAX);
-        assert_eq!(sequences.next(&tp), i32::MAX);
+        sequences.advance(&tp, i32::MAX as usize);
+        assert_eq!(sequences.after(&tp, 0), i32::MAX);
         sequences.advance(&tp, 3);
-        assert_eq!(sequences.next(&tp), 2);
+        assert_eq!(sequences.after(&tp, 0), 2);
     }
 }

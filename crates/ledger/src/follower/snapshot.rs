@@ -76,6 +76,15 @@ impl LedgerSnapshot {
         recorded.or(truncated.map(|generation| topic_id_text(generation.id)))
     }
 
+    /// Returns the UIDs of the topic's replays that have an [open intent](History::open_intents).
+    pub fn replays_in_flight(&self, dlq: TopicId) -> Vec<String> {
+        let history = self.contents.histories.get(&dlq);
+        let open = history
+            .into_iter()
+            .flat_map(|history| history.open_intents());
+        open.map(|(_, intent)| intent.uid.clone()).collect()
+    }
+
     pub fn has_format_marker(&self) -> bool {
         !self.contents.marked.is_empty()
     }

@@ -26,6 +26,7 @@ impl ModelLog {
             value: outgoing.value,
             headers: outgoing.headers,
             codec: None,
+            producer_id: -1,
         };
         add_loaded(&mut self.contents, &record);
         self.records.push(record);

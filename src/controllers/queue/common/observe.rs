@@ -78,6 +78,9 @@ impl CountService {
         if view.needs_packer {
             context.packing.request(kafka.cluster_id, topic.id);
         }
+        for uid in &view.replays_in_flight {
+            context.recoveries.request(QueueKey::of(object), uid);
+        }
         Some(view)
     }
 

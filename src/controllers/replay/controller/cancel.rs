@@ -77,7 +77,7 @@ impl ReplayController {
             // If the replay has finished in the meantime, this write fails with a conflict.
             _ => {
                 let mut object = object.clone();
-                // The unset field makes the next owner resolve the last transaction.
+                // The unset field makes the next owner resolve the last batch.
                 if let Some(status) = &mut object.status {
                     status.sent_truncated = None;
                 }

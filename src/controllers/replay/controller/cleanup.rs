@@ -1,4 +1,4 @@
-//! Handles a finished replay: resolves the outcome of its last transaction, and deletes the object
+//! Handles a finished replay: resolves the outcome of its last batch, and deletes the object
 //! when its TTL expires.
 
 use super::{RUNNING_REQUEUE, ReconcileError, ReplayController};
@@ -29,7 +29,7 @@ impl ReplayController {
         }
     }
 
-    /// Resolves the last transaction of a replay that a previous owner reported as cancelled
+    /// Resolves the last batch of a replay that a previous owner reported as cancelled
     /// without knowing its outcome.
     pub(super) async fn resolve_in_doubt(
         &self,
@@ -73,7 +73,7 @@ impl ReplayController {
                 },
                 Err(error) => error,
             };
-        tracing::warn!(replay = %object.name_any(), %error, "failed to resolve the replay's last transaction, retrying");
+        tracing::warn!(replay = %object.name_any(), %error, "failed to resolve the replay's last batch, retrying");
         retry()
     }
 

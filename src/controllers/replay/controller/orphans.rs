@@ -32,7 +32,7 @@ const CONNECTION_DELAY: Duration = Duration::from_millis(500);
 /// How often the ledger is searched although no watch is known to have ended.
 const SEARCH_INTERVAL: Duration = Duration::from_secs(15);
 /// Another installation's DLQReplays cannot be seen, so they get this long to settle what they send.
-const FOREIGN_DELAY: Millis = 120_000;
+pub(super) const FOREIGN_DELAY: Millis = 120_000;
 
 /// The queues that have unsettled messages, each with the signal that has it checked again. What
 /// the group passes before a watch resumes may become unconfirmed.
@@ -297,7 +297,7 @@ impl ReplayController {
         true
     }
 
-    fn is_attended(&self, uid: &str) -> bool {
+    pub(super) fn is_attended(&self, uid: &str) -> bool {
         // A queue may be recreated under another name, which its old replays do not refer to.
         let is_watching = |replay: &DLQReplay| {
             watches_itself(replay) && self.context.queues.contains(&queue_of(replay))

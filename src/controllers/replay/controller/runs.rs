@@ -22,8 +22,8 @@ use tokio::task::JoinSet;
 use tokio::time::{Duration, Instant};
 use tracing::Instrument;
 
-/// How long a replay whose task panicked waits. Each restart reads the topic again, and may abort a
-/// transaction.
+/// How long a replay whose task panicked waits. Each restart reads the topic again, and may leave a
+/// batch uncertain.
 const RESTART_DELAY: Duration = Duration::from_secs(60);
 
 /// An automatic run that has had its slot for this long gives way to another queue.

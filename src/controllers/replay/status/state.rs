@@ -16,7 +16,7 @@ pub fn is_from_newer_operator(object: &DLQReplay) -> bool {
         .is_some_and(|status| outcome::is_newer(&status.conditions))
 }
 
-/// Whether the replay was reported as cancelled before the outcome of its last transaction was
+/// Whether the replay was reported as cancelled before the outcome of its last batch was
 /// known.
 pub fn is_in_doubt(object: &DLQReplay) -> bool {
     let has_doubt =

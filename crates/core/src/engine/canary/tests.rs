@@ -10,7 +10,6 @@ const POLICY: Policy = Policy {
     step_timeout: 60_000,
     redelivery_time: 150_000,
     all_at_once: false,
-    max_per_partition: None,
     max_returned: Tolerance::Count(0),
 };
 

@@ -1,20 +1,22 @@
-//! Ownership of a dead-letter topic: the only producer that may replay its messages and write its
-//! ledger entries.
+//! Ownership of a dead-letter topic: the right to write its ledger entries, and so to replay its
+//! messages, because nothing is sent without a committed intent.
 //!
 //! Safety relies only on Kafka's producer fencing. A new owner fences the previous one
-//! (`InitProducerId`), then reads the ledger, then resolves every intent that has no outcome. After
-//! an error, an owner never aborts or resends: it drops its producer and acquires ownership again.
+//! (`InitProducerId`), writes a claim, reads the ledger up to that claim, and then recovers every
+//! open intent. A fenced owner can still send the batch of its last intent, but those messages are
+//! recorded as sent or uncertain by then.
 
-use super::recovery::{self, RecoveryError};
+use super::recovery;
 use super::registry::Ownerships;
 use crate::kafka::TopicId;
-use crate::kafka::sender::{Acknowledgment, OutgoingRecord, Rejection, SendError, Sender};
+use crate::kafka::sender::{Acknowledgment, Rejection, SendError, TransactionalProducer};
 use crate::leadership::Leadership;
 use crate::ledger::{
     Claim, DEFAULT_TRANSACTIONAL_ID_PREFIX, History, Ledger, LedgerEntry, LedgerError,
 };
 use crate::queue::handle::QueueHandle;
 use crate::time::now;
+use futures::FutureExt;
 use std::sync::Arc;
 
 #[derive(Debug, thiserror::Error)]
@@ -39,50 +41,48 @@ pub enum OwnershipError {
         term: u64,
         held: u64,
     },
-    #[error("the ledger does not yet show the claim that was just written to it")]
-    ClaimNotVisible,
+    #[error("the ledger does not yet show the entry that was just written to it")]
+    WriteNotVisible,
+    #[error("the dead-letter topic has to be claimed again")]
+    NotOwner,
     #[error("topic {topic} was deleted or recreated while messages to it were in flight")]
     TargetLost { topic: String },
     #[error(transparent)]
     Send(#[from] SendError),
     #[error(transparent)]
     Ledger(#[from] LedgerError),
-    #[error(transparent)]
-    Recovery(#[from] RecoveryError),
 }
 
-/// The producer of one dead-letter topic while this process owns it.
+/// The writer of one dead-letter topic's ledger entries, while this process owns it.
 pub struct Owner {
     queue: QueueHandle,
     leadership: Leadership,
-    sender: Sender,
+    producer: TransactionalProducer,
 }
 
 impl Owner {
-    /// Fences every earlier owner, reads the ledger, claims the topic and resolves the messages
-    /// that were in flight.
+    /// Fences every earlier owner, claims the topic and recovers the messages that were in flight.
     ///
-    /// Also returns the ledger history and the previous claim. `max_record_batch_bytes` is the size
-    /// that all targets accept.
+    /// Also returns the ledger history and the previous claim.
     pub async fn acquire(
         queue: &QueueHandle,
         leadership: &Leadership,
         ownerships: &Ownerships,
-        max_record_batch_bytes: usize,
     ) -> Result<(Owner, Arc<History>, Option<Claim>), OwnershipError> {
         require_lease(leadership)?;
+        let topic = queue.dead_letter_topic_id;
         let spec = &queue.connector.services.ledger;
-        let transactional_id = spec.transactional_id(queue.dead_letter_topic_id);
-        let sender = Sender::take_over_with_limit(
-            &queue.settings,
-            &transactional_id,
-            max_record_batch_bytes,
-        )
-        .await?;
-        let (previous_claim, unresolved) = {
-            let history = queue.history().await?;
-            (history.claim.clone(), recovery::find_unresolved(&history))
+        let producer =
+            TransactionalProducer::take_over(&queue.settings, &spec.transactional_id(topic))
+                .await?;
+        let owner = Owner {
+            queue: queue.clone(),
+            leadership: leadership.clone(),
+            producer,
         };
+
+        let history = queue.history().await?;
+        let previous_claim = history.claim.clone();
         check_claim(previous_claim.as_ref(), leadership)?;
         if let Some(conflict) = previous_claim
             .as_ref()
@@ -92,36 +92,12 @@ impl Owner {
         }
         // The previous claim must be noted before the new one is written. If the commit's response
         // is lost, a retry finds its own claim instead of the previous one.
-        ownerships.note_claim(
-            queue.dead_letter_topic_id,
-            previous_claim.as_ref(),
-            leadership.identity(),
-        );
-        let mut owner = Owner {
-            queue: queue.clone(),
-            leadership: leadership.clone(),
-            sender,
-        };
-        let mut entries = vec![owner.claim()];
-        if !unresolved.is_empty() {
-            entries.extend(recovery::resolve(&owner.queue, unresolved).await?);
-        }
-        owner = owner
-            .record(
-                entries
-                    .into_iter()
-                    .map(|entry| (queue.dead_letter_topic_id, entry))
-                    .collect(),
-            )
-            .await?;
-        // The ledger is read again instead of merging the new entries, so that only what it really
-        // holds is reported.
-        let history = queue.history().await?;
-        // A history without the new claim came from an isolated broker and may be missing other
-        // entries too.
-        if history.claim == previous_claim {
-            return Err(OwnershipError::ClaimNotVisible);
-        }
+        ownerships.note_claim(topic, previous_claim.as_ref(), leadership.identity());
+        let mut entries = vec![(topic, owner.claim())];
+        entries.extend(recovery::resolve_aborted(queue, &history).boxed().await);
+        drop(history);
+
+        let (owner, history) = owner.record_and_read(entries).await?;
         // Two installations with different prefixes can both have found no claim. The later one
         // gives the topic back.
         if previous_claim.is_none()
@@ -129,11 +105,19 @@ impl Owner {
             && let Some(conflict) = spec.prefix_conflict(first)
         {
             let restored = LedgerEntry::Claim(first.clone());
-            owner
-                .record(vec![(queue.dead_letter_topic_id, restored)])
-                .await?;
+            owner.record(vec![(topic, restored)]).await?;
             return Err(OwnershipError::PrefixChanged(conflict));
         }
+
+        let known = ownerships.revoke_producer(topic);
+        let entries = recovery::close_open_intents(queue, &history, known)
+            .boxed()
+            .await;
+        if entries.is_empty() {
+            return Ok((owner, history, previous_claim));
+        }
+        drop(history);
+        let (owner, history) = owner.record_and_read(entries).await?;
         Ok((owner, history, previous_claim))
     }
 
@@ -147,46 +131,38 @@ impl Owner {
         check_claim(history.claim.as_ref(), leadership)
     }
 
-    /// Commits a transaction that contains only ledger entries, each with the dead-letter topic
-    /// that it is about.
+    /// Commits ledger entries, each with the dead-letter topic that it is about.
     pub async fn record(
         self,
         entries: Vec<(TopicId, LedgerEntry)>,
-    ) -> Result<Owner, OwnershipError> {
-        let (owner, _) = self.send(Vec::new(), move |_| entries).await?;
-        Ok(owner)
-    }
-
-    /// Commits records and the ledger entries that describe them in one transaction.
-    pub async fn send(
-        self,
-        records: Vec<OutgoingRecord>,
-        entries: impl FnOnce(&[Acknowledgment]) -> Vec<(TopicId, LedgerEntry)> + Send + 'static,
     ) -> Result<(Owner, Vec<Acknowledgment>), OwnershipError> {
         require_lease(&self.leadership)?;
-        let Owner {
-            queue,
-            leadership,
-            sender,
-        } = self;
-        let ledger = queue.ledger.clone();
-        let ledger_records = move |acknowledged: &[Acknowledgment]| {
-            entries(acknowledged)
-                .iter()
-                .map(|(topic, entry)| entry.outgoing(&ledger, *topic))
-                .collect()
-        };
-        let sent = sender.transact(records, ledger_records).await;
-        let (sender, acknowledged, _) =
-            sent.map_err(|error| classify_send_error(&queue.ledger, error))?;
-        Ok((
-            Owner {
-                queue,
-                leadership,
-                sender,
-            },
-            acknowledged,
-        ))
+        let ledger = &self.queue.ledger;
+        let records = entries
+            .iter()
+            .map(|(topic, entry)| entry.outgoing(ledger, *topic))
+            .collect();
+        let committed = self.producer.transact(records).await;
+        let (producer, written) = committed.map_err(|error| classify_send_error(ledger, error))?;
+        Ok((Owner { producer, ..self }, written))
+    }
+
+    /// Commits the entries, and returns a history that has them and so all earlier ones. An isolated
+    /// broker can return one that does not.
+    async fn record_and_read(
+        self,
+        entries: Vec<(TopicId, LedgerEntry)>,
+    ) -> Result<(Owner, Arc<History>), OwnershipError> {
+        let (owner, written) = self.record(entries).await?;
+        let snapshot = owner.queue.read_ledger().await?;
+        if !written
+            .iter()
+            .all(|at| snapshot.has_read(at.to.partition, at.offset))
+        {
+            return Err(OwnershipError::WriteNotVisible);
+        }
+        let history = snapshot.history(owner.queue.dead_letter_topic_id).await?;
+        Ok((owner, history))
     }
 
     fn claim(&self) -> LedgerEntry {
@@ -202,26 +178,12 @@ impl Owner {
     }
 }
 
-/// Distinguishes a deleted ledger topic from a deleted target topic.
 fn classify_send_error(ledger: &Ledger, error: SendError) -> OwnershipError {
-    match &error {
-        SendError::Rejected { target, .. }
-            if target.topic == ledger.topic && error.rejection() == Some(Rejection::Topic) =>
-        {
-            LedgerError::Recreated {
-                topic: ledger.topic.clone(),
-            }
-            .into()
-        }
-        SendError::Rejected {
-            target,
-            broker_error,
-            ..
-        } if broker_error.is_unknown() => OwnershipError::TargetLost {
-            topic: target.topic.clone(),
-        },
-        _ => error.into(),
+    if error.rejection() == Some(Rejection::Topic) {
+        let topic = ledger.topic.clone();
+        return LedgerError::Recreated { topic }.into();
     }
+    error.into()
 }
 
 fn require_lease(leadership: &Leadership) -> Result<(), OwnershipError> {

@@ -1,9 +1,12 @@
 //! Tracks which replays this process has run since it last took each dead-letter topic over from
 //! another process. The ledger's last claim cannot show that, because it may have been made for
 //! another replay or for a preview.
+//!
+//! It also keeps what this process knows about its last batch, which outlives a run and a term.
 
 use crate::kafka::TopicId;
-use crate::ledger::Claim;
+use crate::kafka::offset_set::PartitionSets;
+use crate::ledger::{Claim, Move};
 use parking_lot::Mutex;
 use std::collections::{HashMap, HashSet};
 use std::sync::Arc;
@@ -18,6 +21,19 @@ struct Ownership {
     previous_claim: Option<Claim>,
     /// The UIDs of the unfinished replays that this process has run since the takeover.
     replays: HashSet<String>,
+    last_batch: Option<LastBatch>,
+    /// Whether a recovery has read `last_batch`, so that its producer may start no other.
+    is_revoked: bool,
+}
+
+/// What became of a producer's last batch. Any other message of its open intent was not written,
+/// and never will be.
+#[derive(Clone, Debug, Default, PartialEq, Eq)]
+pub struct LastBatch {
+    pub producer_id: i64,
+    pub acknowledged: Vec<Move>,
+    /// The dead letters whose records may have been written, or may still be.
+    pub unclear: PartitionSets,
 }
 
 impl Ownerships {
@@ -29,7 +45,7 @@ impl Ownerships {
                 topic,
                 Ownership {
                     previous_claim: Some(claim.clone()),
-                    replays: HashSet::new(),
+                    ..Ownership::default()
                 },
             );
         }
@@ -45,10 +61,42 @@ impl Ownerships {
             .insert(uid.to_owned());
     }
 
+    /// Must be called before an intent names the producer, and with no intent open.
+    pub fn register_producer(&self, topic: TopicId, producer_id: i64) {
+        let mut topics = self.0.lock();
+        let ownership = topics.entry(topic).or_default();
+        ownership.is_revoked = false;
+        ownership.last_batch = Some(LastBatch {
+            producer_id,
+            ..LastBatch::default()
+        });
+    }
+
+    /// Must be called before a batch is sent, with all of it as unclear, and again with the result.
+    /// Returns whether the producer may still send.
+    pub fn note_batch(&self, topic: TopicId, batch: LastBatch) -> bool {
+        let mut topics = self.0.lock();
+        let ownership = topics.entry(topic).or_default();
+        match &mut ownership.last_batch {
+            Some(last) if last.producer_id == batch.producer_id => *last = batch,
+            _ => return false,
+        }
+        !ownership.is_revoked
+    }
+
+    /// Keeps this process's producer from starting another batch, and returns its last one.
+    pub fn revoke_producer(&self, topic: TopicId) -> Option<LastBatch> {
+        let mut topics = self.0.lock();
+        let ownership = topics.get_mut(&topic)?;
+        ownership.is_revoked = true;
+        ownership.last_batch.clone()
+    }
+
     /// Forgets a replay whose end is in the ledger, because it never resumes.
     pub fn forget_replay(&self, topic: TopicId, uid: &str) {
         if let Some(ownership) = self.0.lock().get_mut(&topic) {
             ownership.replays.remove(uid);
+            ownership.last_batch = None;
         }
     }
 
@@ -101,6 +149,25 @@ mod tests {
         );
         ownerships.note_claim(topic, Some(&claim("c")), "b");
         assert!(!ownerships.has_run(topic, "r"));
+    }
+
+    #[test]
+    fn producer_sends_nothing_once_a_recovery_has_relied_on_it() {
+        let ownerships = Ownerships::default();
+        let topic = TopicId::from_u128(1);
+        let batch = |producer_id| LastBatch {
+            producer_id,
+            unclear: PartitionSets::from_pairs([(0, 5)]),
+            ..LastBatch::default()
+        };
+        ownerships.register_producer(topic, 7);
+        assert!(ownerships.note_batch(topic, batch(7)));
+        assert_eq!(ownerships.revoke_producer(topic), Some(batch(7)));
+        assert!(!ownerships.note_batch(topic, batch(7)));
+
+        ownerships.register_producer(topic, 8);
+        assert!(!ownerships.note_batch(topic, batch(7)));
+        assert!(ownerships.note_batch(topic, batch(8)));
     }
 
     #[test]

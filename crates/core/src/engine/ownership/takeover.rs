@@ -22,6 +22,7 @@ impl Run {
         let _operation = self
             .progress
             .begin_operation("determining what was already sent");
+        self.producer = None;
         let queue = &self.job.queue;
         let leadership = &self.job.leadership;
         if self.has_stale_term {
@@ -30,13 +31,8 @@ impl Run {
         self.limits = LimitsByTopic::fetch(&queue.admin, &self.job.targets())
             .await
             .map_err(sampler::WatchError::from)?;
-        let (owner, history, previous_claim) = Owner::acquire(
-            queue,
-            leadership,
-            &self.job.ownerships,
-            self.limits.smallest(),
-        )
-        .await?;
+        let (owner, history, previous_claim) =
+            Owner::acquire(queue, leadership, &self.job.ownerships).await?;
         let related = RelatedReplays::load(&history, &self.job.start).await;
         let related = related.map_err(OwnershipError::from)?;
         let exclusive = self.job.exclusive().await.map_err(OwnershipError::from)?;
@@ -53,7 +49,7 @@ impl Run {
         }
         let result = self.follow_ledger(&history, &related, exclusive).await;
         if result.is_err() {
-            // A run that has a producer goes straight on to its steps, which may not exist yet.
+            // A run that is the owner goes straight on to its steps, which may not exist yet.
             self.owner = None;
         }
         result

@@ -1,15 +1,14 @@
-//! Builds a batch, the records of one transaction, before the transaction begins, and builds its
-//! ledger entries afterward.
+//! Builds a batch, the records of one intent, before it is sent, and its moves afterward.
 
 use super::dead_letters::{DeadLetterReader, PendingDeadLetter, ReadDeadLettersError};
 use super::editing::BatchEditor;
 use super::key_guard::KeyGuard;
 use super::moves::MovesBuilder;
 use super::payloads::{Content, FetchedPayloads};
-use super::room;
 use super::route::{LimitsByTopic, Route};
 use super::unsendable::{Unsendable, UnsendableReason, offsets_of};
 use crate::error::ScanError;
+use crate::kafka::TopicPartition;
 use crate::kafka::offset_set::PartitionSets;
 use crate::kafka::reader::{Fetcher, ReadError};
 use crate::kafka::sender::{Acknowledgment, OutgoingRecord};
@@ -19,8 +18,9 @@ use crate::memory::Share;
 use crate::message::selected::SelectedDeadLetter;
 use crate::payload::prepare::{RecordBuilder, original_timestamp};
 use crate::payload::schemas::PayloadError;
+use foldhash::fast::FixedState;
 use futures::StreamExt;
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet, HashSet};
 use std::sync::Arc;
 
 /// The approximate limit on the bytes of keys, values and headers in a batch.
@@ -49,8 +49,6 @@ pub enum BuildBatchError {
 pub struct Routing<'r> {
     pub route: &'r Route,
     pub limits: &'r LimitsByTopic,
-    /// The maximum number of records per target partition in one batch, if there is a limit.
-    pub max_per_partition: Option<usize>,
 }
 
 /// Records ready to send, their dead letters in the same order, and the dead letters that cannot be
@@ -84,6 +82,16 @@ impl ReplayBatch {
                 .iter()
                 .map(|dead_letter| (dead_letter.partition, dead_letter.offset)),
         )
+    }
+
+    pub fn targets(&self) -> BTreeSet<&TopicPartition> {
+        // Records share their partition, and comparing its name for each would be slow.
+        let mut seen = HashSet::with_hasher(FixedState::default());
+        let targets = self.records.iter().map(|record| &record.to);
+        targets
+            .filter(|to| seen.insert(Arc::as_ptr(to)))
+            .map(Arc::as_ref)
+            .collect()
     }
 
     /// Makes the messages for which `reason` returns one unsendable.
@@ -195,7 +203,6 @@ impl ReplayBatch {
 
 /// Builds batches from the remaining dead letters.
 pub struct BatchBuilder {
-    /// Only an automatic replay uses it.
     pub key_guard: KeyGuard,
     /// Set while batches are built and sent, or wait for memory.
     pub share: Option<Share>,
@@ -231,14 +238,6 @@ impl BatchBuilder {
         self.fetcher.reopen(settings);
     }
 
-    pub async fn peek(
-        &mut self,
-        skip: usize,
-        count: usize,
-    ) -> Result<Vec<PendingDeadLetter>, ReadDeadLettersError> {
-        self.reader.peek(skip, count).await
-    }
-
     /// Reads ahead by at most one fetch. Returns false once `count` dead letters are buffered or
     /// none are left.
     pub async fn read_step(&mut self, count: usize) -> Result<bool, ReadDeadLettersError> {
@@ -257,14 +256,17 @@ impl BatchBuilder {
         routing: Routing<'_>,
         size: usize,
     ) -> Result<ReplayBatch, BuildBatchError> {
-        match self
-            .ahead
-            .take()
-            .filter(|batch| batch.len() <= size && !batch.is_empty())
-        {
+        match self.take_prepared(size) {
             Some(batch) => Ok(batch),
             None => self.build(routing, 0, size).await,
         }
+    }
+
+    /// Returns the batch that was built ahead, unless it has more than `size` dead letters.
+    pub fn take_prepared(&mut self, size: usize) -> Option<ReplayBatch> {
+        self.ahead
+            .take()
+            .filter(|batch| batch.len() <= size && !batch.is_empty())
     }
 
     /// Builds the batch that follows the `current` dead letters in flight, and reads ahead for the
@@ -327,11 +329,7 @@ impl BatchBuilder {
         while batch.len() < size && batch.bytes < MAX_BATCH_BYTES {
             let fitting = (MAX_BATCH_BYTES - batch.bytes).div_ceil(self.message_bytes);
             let start = skip + batch.len();
-            let mut count = fitting.clamp(1, size - batch.len());
-            if let Some(max) = routing.max_per_partition {
-                let next = self.reader.upcoming(start, count).await?;
-                count = room::fitting(routing.route, max, &batch.records, next);
-            }
+            let count = fitting.clamp(1, size - batch.len());
             let pending = self.reader.peek(start, count).await?;
             if pending.is_empty() {
                 break;
@@ -453,21 +451,6 @@ fn build_record(
         builder.mark_edited(&mut record, digest);
     }
     Ok(routing.limits.fit(record, codec)?)
-}
-
-/// The unacknowledged dead letters of a truncated batch.
-pub fn unsent(
-    dead_letters: &[Arc<SelectedDeadLetter>],
-    acknowledged: &[Acknowledgment],
-) -> PartitionSets {
-    let mut sent = acknowledged.iter().map(|ack| ack.index).peekable();
-    let unsent = dead_letters
-        .iter()
-        .enumerate()
-        .filter(|(index, _)| sent.next_if_eq(index).is_none());
-    PartitionSets::from_pairs(
-        unsent.map(|(_, dead_letter)| (dead_letter.partition, dead_letter.offset)),
-    )
 }
 
 /// Builds the ledger entries of a batch: which dead letters were acknowledged, and at which target

@@ -122,17 +122,14 @@ impl DeadLetterReader {
         skip: usize,
         count: usize,
     ) -> Result<Vec<PendingDeadLetter>, ReadDeadLettersError> {
-        Ok(self.upcoming(skip, count).await?.cloned().collect())
-    }
-
-    /// Like [`Self::peek`], without copying them.
-    pub async fn upcoming(
-        &mut self,
-        skip: usize,
-        count: usize,
-    ) -> Result<impl Iterator<Item = &PendingDeadLetter>, ReadDeadLettersError> {
         self.read_ahead(skip + count).await?;
-        Ok(self.buffered.iter().skip(skip).take(count))
+        Ok(self
+            .buffered
+            .iter()
+            .skip(skip)
+            .take(count)
+            .cloned()
+            .collect())
     }
 
     /// Reads until `count` dead letters are buffered or none are left.

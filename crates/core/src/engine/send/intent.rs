@@ -1,146 +1,150 @@
-//! Builds intents. An intent is the ledger entry that names messages before they are sent, so that
-//! after a crash the next owner knows which messages to look for on the targets, and from which
-//! offsets.
+//! Builds and closes intents. An intent is the ledger entry that names a batch before it is sent,
+//! so that after a crash the next owner knows which messages to look for on the targets, from which
+//! producer, and from which offsets.
 
-use super::PIPELINE_RATE;
+use super::batch::ReplayBatch;
+use crate::engine::accounting::dead_letters;
 use crate::engine::settle::targets::{check_sample, sample};
-use crate::engine::{Requests, Run, RunError};
-use crate::kafka::TopicPartition;
-use crate::kafka::offset_set::PartitionSets;
-use crate::ledger::{Intent, IntentTarget};
+use crate::engine::steps::ActiveSteps;
+use crate::engine::{Job, Run, RunError};
+use crate::kafka::{TopicId, TopicPartition};
+use crate::ledger::{Evidence, Intent, IntentTarget, LedgerEntry, Outcome};
+use crate::scan::replaced::Replaced;
 use crate::time::now;
-use foldhash::fast::FixedState;
-use std::collections::{BTreeSet, HashSet};
+use std::collections::{BTreeMap, BTreeSet};
+use std::time::Duration;
+use tokio::time::Instant;
 
-/// A large step is recorded as several intents of at most this many messages, so that it never has
-/// to fit in memory.
-const MAX_INTENT_SIZE: u64 = 10_000;
+/// The targets are sampled again after this long. An older end offset is still a lower bound, but
+/// it lengthens a recovery's search.
+const SAMPLE_INTERVAL: Duration = Duration::from_secs(2);
 
-#[derive(Default)]
-pub(super) struct BuiltIntent {
+/// A batch with the intent that must be committed before it is sent.
+pub(super) struct IntendedBatch {
+    pub messages: ReplayBatch,
     pub intent: Intent,
-    /// The number of messages that the intent names.
-    pub messages: u64,
+}
+
+/// For each target partition, a lower bound on the offset of any message that is still to be sent.
+#[derive(Default)]
+pub struct TargetEnds {
+    offsets: BTreeMap<TopicPartition, i64>,
+    /// When the oldest of them was sampled.
+    since: Option<Instant>,
+}
+
+impl TargetEnds {
+    pub(super) fn advance_past(&mut self, partition: &TopicPartition, offset: Option<i64>) {
+        if let (Some(end), Some(offset)) = (self.offsets.get_mut(partition), offset) {
+            *end = (*end).max(offset + 1);
+        }
+    }
+}
+
+impl ActiveSteps {
+    /// The batch's target partitions that lack a recent end offset or the group's baseline.
+    pub(super) fn unsampled_targets(
+        &mut self,
+        job: &Job,
+        batch: &ReplayBatch,
+    ) -> BTreeSet<TopicPartition> {
+        let max_age = SAMPLE_INTERVAL.max(self.poll_interval(job));
+        if self
+            .target_ends
+            .since
+            .is_some_and(|since| since.elapsed() > max_age)
+        {
+            self.target_ends = TargetEnds::default();
+        }
+        let is_sampled = |partition: &TopicPartition| {
+            self.watched.has_baseline(partition) && self.target_ends.offsets.contains_key(partition)
+        };
+        let unsampled = batch.targets().into_iter().filter(|it| !is_sampled(it));
+        unsampled.cloned().collect()
+    }
+
+    /// Returns whether the group has changed. It may then lose dead letters, so it must be polled
+    /// again before anything is sent.
+    pub(super) async fn sample_targets(
+        &mut self,
+        job: &Job,
+        batch: &ReplayBatch,
+    ) -> Result<bool, RunError> {
+        let partitions = self.unsampled_targets(job, batch);
+        if partitions.is_empty() {
+            return Ok(false);
+        }
+        let sample = sample(job, &partitions).await?;
+        check_sample(job, &sample)?;
+
+        self.target_ends.since.get_or_insert_with(Instant::now);
+        for (partition, sampled) in &sample.partitions {
+            let ends = &mut self.target_ends.offsets;
+            ends.insert(partition.clone(), sampled.high_watermark);
+        }
+        let has_group_changed = self.last_sample.group != sample.group;
+        if has_group_changed {
+            self.last_sample.group = sample.group.clone();
+            self.force_poll();
+        }
+        self.watched.set_baseline(sample);
+        Ok(has_group_changed)
+    }
 }
 
 impl Run {
-    /// Builds the intent for up to `at_most` dead letters after the first `skip`. The intent holds
-    /// a lower bound on each target's end offset and must be recorded before any of its messages is
-    /// sent.
-    pub(super) async fn build_intent(
+    /// The batch's targets must have been sampled. Returns `None` without steps or a producer.
+    pub(super) fn intend(
         &mut self,
-        skip: usize,
-        at_most: u64,
-    ) -> Result<BuiltIntent, RunError> {
-        let _operation = self
-            .progress
-            .begin_operation("reading the dead letters and the target's offsets");
-        let Some(steps) = self.phase.steps_mut() else {
-            return Ok(BuiltIntent::default());
-        };
-        let count = at_most.min(MAX_INTENT_SIZE) as usize;
-        while steps.builder.read_step(skip + count).await? {
-            self.progress.note_response();
-        }
-        let pending = steps.builder.peek(skip, count).await?;
-        let readable = pending
-            .iter()
-            .filter_map(|pending| pending.parsed.as_ref().ok());
-        // A message without a target is reported as unsendable later, when its batch is built.
-        let mut partitions = BTreeSet::<TopicPartition>::new();
-        let mut seen = HashSet::with_hasher(FixedState::default());
-        for parsed in readable {
-            // The candidates are one partition or a whole topic, so the first and the count identify them.
-            if let Ok(candidates) = self.job.route.candidates(&parsed.dead_letter)
-                && seen.insert((candidates.first(), candidates.len()))
-            {
-                partitions.extend(candidates.iter().map(|partition| (**partition).clone()));
-            }
-        }
-
-        // When pipelining, an end offset from the previous batch is still a lower bound. Otherwise
-        // it is fetched again.
-        let is_cached = |partition: &&TopicPartition| {
-            skip > 0
-                && steps.watched.has_baseline(partition)
-                && steps.target_ends.contains_key(*partition)
-        };
-        let uncached: BTreeSet<_> = partitions
-            .iter()
-            .filter(|partition| !is_cached(partition))
-            .cloned()
-            .collect();
-        if !uncached.is_empty() {
-            let sample = sample(&self.job, &uncached).await?;
-            check_sample(&self.job, &sample)?;
-            for (partition, sampled) in &sample.partitions {
-                steps
-                    .target_ends
-                    .insert(partition.clone(), sampled.high_watermark);
-            }
-            if steps.last_sample.group != sample.group {
-                // The changed group may lose dead letters, so it must be polled again before
-                // anything is sent.
-                steps.last_sample.group = sample.group.clone();
-                steps.force_poll();
-            }
-            steps.watched.set_baseline(sample);
-        }
-        let target = |partition: TopicPartition| IntentTarget {
-            id: self
-                .job
-                .route
-                .ids
-                .get(&partition.topic)
-                .copied()
-                .unwrap_or_default(),
-            end_offset: steps.target_ends.get(&partition).copied().unwrap_or(0),
-            topic: partition.topic,
+        messages: ReplayBatch,
+        replaced: &Replaced,
+    ) -> Option<IntendedBatch> {
+        let steps = self.phase.steps_mut()?;
+        let producer_id = self.producer.as_ref()?.id();
+        let ids = &self.job.route.ids;
+        let target = |partition: &TopicPartition| IntentTarget {
+            topic: partition.topic.clone(),
+            id: ids.get(&partition.topic).copied().unwrap_or_default(),
             partition: partition.partition,
+            end_offset: steps
+                .target_ends
+                .offsets
+                .get(partition)
+                .copied()
+                .unwrap_or(0),
         };
-        let (step, size) = steps
-            .canary
-            .step()
-            .map_or((0, 0), |step| (step.number, step.size));
-        let uid = self.job.start.uid.clone();
-        let dlq_offsets = PartitionSets::from_pairs(
-            pending
-                .iter()
-                .map(|pending| (pending.partition, pending.offset)),
-        );
-        let targets = partitions.into_iter().map(target).collect();
-        let (settled, invalidation) = steps.checkpoint();
+
         let intent = Intent {
-            uid,
-            step,
-            size,
-            dlq_offsets,
-            targets,
-            settled,
-            invalidation,
-            at: now(),
+            dlq_offsets: messages.offsets(),
+            targets: messages.targets().into_iter().map(target).collect(),
+            producer_id: Some(producer_id),
+            replaces: replaced.by(messages.dead_letters.iter().map(|it| it.id())),
+            ..steps.checkpoint(&self.job)
         };
+        Some(IntendedBatch { messages, intent })
+    }
+}
 
-        Ok(BuiltIntent {
-            intent,
-            messages: pending.len() as u64,
-        })
+/// Returns the entries that close an intent of the dead-letter topic `topic`, with the topic that
+/// each is about. A message that is neither in the outcome nor recorded as uncertain counts as never
+/// sent afterward.
+pub fn closing_entries(
+    topic: TopicId,
+    group: &str,
+    intent: &Intent,
+    outcome: Outcome,
+) -> Vec<(TopicId, LedgerEntry)> {
+    let sent = dead_letters(&outcome.moves);
+    let mut entries = Vec::new();
+    // A batch may fail for hours, and each outcome would take a key of its own.
+    if sent.count() + outcome.skipped.count() > 0 {
+        entries.push((topic, LedgerEntry::Outcome(outcome)));
     }
 
-    /// If the recorded intent does not cover another batch like the current one, builds the next intent
-    /// to commit with it. At high rates there is no time for a separate transaction.
-    pub(super) async fn build_pipelined_intent(
-        &mut self,
-        handled: usize,
-        remaining: u64,
-        requests: Requests,
-    ) -> Result<Option<BuiltIntent>, RunError> {
-        let runs_out = self.phase.steps().is_some_and(|steps| {
-            steps.intended < remaining.min(handled as u64).max(1) + handled as u64
-        });
-        if remaining == 0 || !runs_out || requests.per_second < PIPELINE_RATE {
-            return Ok(None);
-        }
-        self.build_intent(handled, remaining).await.map(Some)
+    let replaced = intent.replaces.iter().filter(|it| it.letter.is_in(&sent));
+    entries.extend(Evidence::closing(group, replaced.copied(), now()));
+    if sent.count() < intent.dlq_offsets.count() {
+        entries.push((topic, LedgerEntry::Intent(intent.withdrawn())));
     }
+    entries
 }

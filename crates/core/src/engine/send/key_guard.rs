@@ -1,4 +1,7 @@
-//! Checks the keys of each batch of an automatic replay. A message is left out if its key has got a
+//! Checks the keys of each batch, so that no message overtakes an earlier one with its key.
+//!
+//! Say that a crash has left an order uncertain. The run goes on without it, and so must leave out
+//! that order's cancellation too. An automatic run also leaves out a message if its key has got a
 //! newer record since the preview, or if an earlier message with its key has returned. The next
 //! run's preview then holds or postpones it.
 //!
@@ -27,13 +30,45 @@ const KEYS_PER_FETCH: usize = 10_000;
 
 #[derive(Default)]
 pub struct KeyGuard {
-    /// `None` until the first batch.
+    /// `None` until the first batch of an automatic run.
     stateful: Option<StatefulTargets>,
     superseded: Superseded,
-    /// The returned messages whose keys are in `returned_keys`.
-    returned: PartitionSets,
-    /// By target topic.
-    returned_keys: BTreeMap<String, HashSet<KeyDigest>>,
+    returned: MessageKeys,
+    uncertain: MessageKeys,
+}
+
+/// The keys of some of the run's messages.
+#[derive(Default)]
+struct MessageKeys {
+    dead_letters: PartitionSets,
+    by_target_topic: BTreeMap<String, HashSet<KeyDigest>>,
+}
+
+impl MessageKeys {
+    async fn add(
+        &mut self,
+        job: &Job,
+        dead_letters: &PartitionSets,
+        progress: &StatusReporter,
+    ) -> Result<(), BuildBatchError> {
+        let mut new = dead_letters.clone();
+        new.subtract(&self.dead_letters);
+        read_keys(job, new.clone(), progress, |message, keyed| {
+            if let Some(target) = job.route.target_topic(message) {
+                let keys = self.by_target_topic.entry(target.into()).or_default();
+                keys.insert(keyed.key);
+            }
+        })
+        .await?;
+        self.dead_letters.add(&new);
+        Ok(())
+    }
+
+    fn has_key_of(&self, record: &OutgoingRecord) -> bool {
+        let keys = self.by_target_topic.get(&record.to.topic);
+        keys.zip(record.key.as_deref())
+            .is_some_and(|(keys, key)| keys.contains(&KeyDigest::new(key)))
+    }
 }
 
 /// The targets in which a newer record matters, and the messages for them.
@@ -51,18 +86,16 @@ impl KeyGuard {
         account: &Account,
         progress: &StatusReporter,
     ) -> Result<(), BuildBatchError> {
-        let mut returned = account.returned_offsets().clone();
-        returned.subtract(&self.returned);
-        read_keys(job, returned.clone(), progress, |message, keyed| {
-            if let Some(target) = job.route.target_topic(message) {
-                self.returned_keys
-                    .entry(target.into())
-                    .or_default()
-                    .insert(keyed.key);
-            }
-        })
-        .await?;
-        self.returned.add(&returned);
+        self.uncertain
+            .add(job, &account.uncertain, progress)
+            .await?;
+        if !job.start.automatic {
+            return Ok(());
+        }
+
+        self.returned
+            .add(job, account.returned_offsets(), progress)
+            .await?;
         let stateful = match &mut self.stateful {
             Some(stateful) => stateful,
             None => self
@@ -91,10 +124,13 @@ impl KeyGuard {
             && batch
                 .records
                 .iter()
-                .all(|record| self.has_returned_key(record))
+                .all(|record| self.returned.has_key_of(record))
     }
 
     pub fn apply(&self, batch: &mut ReplayBatch) {
+        if self.stateful.is_none() && self.uncertain.by_target_topic.is_empty() {
+            return;
+        }
         batch.leave_out(|dead_letter, record| {
             if self
                 .superseded
@@ -103,19 +139,13 @@ impl KeyGuard {
             {
                 return Some(UnsendableReason::Superseded);
             }
-            self.has_returned_key(record)
+            if self.uncertain.has_key_of(record) {
+                return Some(UnsendableReason::KeyUncertain);
+            }
+            self.returned
+                .has_key_of(record)
                 .then_some(UnsendableReason::KeyReturned)
         });
-    }
-
-    fn has_returned_key(&self, record: &OutgoingRecord) -> bool {
-        let Some(keys) = self.returned_keys.get(&record.to.topic) else {
-            return false;
-        };
-        record
-            .key
-            .as_deref()
-            .is_some_and(|key| keys.contains(&KeyDigest::new(key)))
     }
 }
 
@@ -170,7 +200,7 @@ async fn read_keys(
     progress: &StatusReporter,
     mut visit: impl FnMut(&SelectedDeadLetter, Keyed),
 ) -> Result<(), BuildBatchError> {
-    if dead_letters.is_empty() {
+    if dead_letters.count() == 0 {
         return Ok(());
     }
     let fetcher = job

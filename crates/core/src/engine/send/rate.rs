@@ -1,7 +1,4 @@
 //! The rate limit: how many messages a batch may carry, and when the next batch may start. No I/O.
-//!
-//! The replay waits between transactions, never inside one, because an open transaction blocks
-//! read_committed consumers.
 
 use crate::time::Millis;
 
@@ -16,8 +13,6 @@ const UNLIMITED: u64 = 1_000_000;
 pub struct RateLimiter {
     last_started: Millis,
     last_sent: u64,
-    /// The size of the most recently started batch.
-    in_flight: u64,
     /// A temporary cap on the batch size, set after a batch failed or was truncated.
     size_limit: Option<u64>,
 }
@@ -36,22 +31,9 @@ impl RateLimiter {
         }
     }
 
-    pub fn begin(&mut self, size: u64) {
-        self.in_flight = size;
-    }
-
-    /// Halves the batch size after a failure. If the target is too slow, every full-size batch
-    /// would fail and become uncertain.
-    pub fn back_off(&mut self) {
-        if self.in_flight > 0 {
-            self.size_limit = Some((self.in_flight / 2).max(1));
-        }
-    }
-
-    /// Caps the batch size after a batch was truncated to `sent` messages, so that the next one
-    /// does not read too many.
-    pub fn limit_to(&mut self, sent: u64) {
-        self.size_limit = Some(sent.max(1));
+    /// Caps the batch size after a batch was cut short or failed. Each later batch doubles the cap.
+    pub fn limit_to(&mut self, size: u64) {
+        self.size_limit = Some(size.max(1));
     }
 
     /// When the next batch may start. A changed rate applies to the current wait too.
@@ -71,17 +53,6 @@ impl RateLimiter {
             .size_limit
             .map(|size_limit| 2 * size_limit)
             .filter(|size_limit| *size_limit < MAX_BATCH_SIZE);
-    }
-}
-
-/// Kafka's console share consumer fetches 500 records at a time and stalls when only a transaction
-/// marker is left. This avoids batch sizes that would put exactly 500 records on each of up to ten
-/// partitions.
-pub fn avoid_full_fetch_size(size: u64) -> u64 {
-    if size.is_multiple_of(500) && (500..=5000).contains(&size) {
-        size - 100
-    } else {
-        size
     }
 }
 
@@ -107,17 +78,14 @@ mod tests {
     #[test]
     fn batches_shrink_after_failure_and_grow_after_success() {
         let mut limiter = RateLimiter::default();
-        limiter.back_off();
-        assert_eq!(limiter.batch_size(100), 50, "no batch has been attempted");
         let mut sizes = vec![];
         for succeeds in [false, false, true, true, true] {
             let size = limiter.batch_size(100);
             sizes.push(size);
-            limiter.begin(size);
             if succeeds {
                 limiter.record(size, 0)
             } else {
-                limiter.back_off()
+                limiter.limit_to(size / 2)
             }
         }
         assert_eq!(sizes, [50, 25, 12, 24, 48]);

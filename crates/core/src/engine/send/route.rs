@@ -78,21 +78,6 @@ impl Route {
         Ok(partitions[partition as usize].clone())
     }
 
-    /// Every partition that the message may go to, for use before its key is known.
-    pub fn candidates(
-        &self,
-        dead_letter: &SelectedDeadLetter,
-    ) -> Result<&[Arc<TopicPartition>], UnknownTargetError> {
-        let partitions = self.target(dead_letter)?;
-        let original = dead_letter.main_source().partition;
-        let keeps_partition = self.keeps_partition(dead_letter, partitions.len() as i32);
-        Ok(if keeps_partition {
-            &partitions[original as usize..][..1]
-        } else {
-            partitions
-        })
-    }
-
     fn keeps_partition(&self, dead_letter: &SelectedDeadLetter, partition_count: i32) -> bool {
         self.partitioning == Partitioning::Source
             && dead_letter.source.is_known()
@@ -293,10 +278,6 @@ mod tests {
                 chosen.partition, expected,
                 "{partitioning:?} {target:?} {original} {key:?}"
             );
-            let candidates = route
-                .candidates(&dead_letter(original))
-                .expect("a known topic");
-            assert!(candidates.contains(&chosen), "the intent covers it");
         }
     }
 

@@ -46,6 +46,8 @@ pub enum UnsendableReason {
     Superseded,
     #[error("an earlier message with its key has returned")]
     KeyReturned,
+    #[error("an earlier message with its key may or may not have been delivered")]
+    KeyUncertain,
     #[error(transparent)]
     UnknownTarget(#[from] UnknownTargetError),
     #[error("{0}")]

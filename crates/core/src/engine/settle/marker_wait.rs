@@ -1,4 +1,5 @@
-//! Lets a step wait for a transaction marker that the consumers do not acknowledge.
+//! Lets a step wait for a transaction marker that the consumers do not acknowledge. Only the
+//! user's own transactional producers leave markers in a target.
 //!
 //! librdkafka never acknowledges a marker that it fetches without any record, as it does under
 //! `read_uncommitted`. The marker then holds back the group's start offset and lag until it reaches
@@ -78,18 +79,13 @@ impl MarkerWait {
     }
 
     /// Explains the wait, for the replay's status.
-    pub fn note(&self, reads_committed: bool) -> Option<String> {
+    pub fn note(&self) -> Option<String> {
         let marker = self.waiting_for.as_ref()?;
-        let mut note = format!(
-            "The consumers may not have acknowledged the transaction marker at {marker}: waiting \
-             up to {} s for Kafka to skip it",
+        Some(format!(
+            "The consumers may not have acknowledged another producer's transaction marker at \
+             {marker}: waiting up to {} s for Kafka to skip it",
             self.timeout / 1000
-        );
-        if !reads_committed {
-            note += ". To avoid such waits, set the group's share.isolation.level to \
-                     read_committed after this replay";
-        }
-        Some(note)
+        ))
     }
 
     /// Replaces the suspects, and returns those that are due to be read.

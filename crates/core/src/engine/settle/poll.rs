@@ -32,8 +32,7 @@ impl ActiveSteps {
     /// to reuse.
     pub async fn observe(&mut self, context: PollContext<'_>) -> Result<Observation, RunError> {
         if matches!(self.canary.phase(), Phase::Sending)
-            && let Some((cached, polled_at)) = &self.last_observation
-            && polled_at.elapsed() < self.poll_interval(context.job)
+            && let Some(cached) = self.recent_observation(context.job)
         {
             return Ok(Observation {
                 dlq_ready: self.is_dlq_ready(context.requests),

@@ -13,8 +13,7 @@ pub async fn sample(
     sampler::sample(&job.queue.admin, job.settling_group.as_ref(), partitions).await
 }
 
-/// Fails if a target was recreated. A transaction commits without an error in that case, but its
-/// records are lost.
+/// Fails if a target was recreated. The records that were sent to it are lost.
 pub fn check_sample(job: &Job, sample: &SettlementSample) -> Result<(), WatchError> {
     for (partition, sampled) in &sample.partitions {
         if job.route.ids.get(&partition.topic) != Some(&sampled.topic_id) {

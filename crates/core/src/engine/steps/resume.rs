@@ -77,7 +77,7 @@ impl ActiveSteps {
 /// The dead letters that the steps before the last one sent or may have sent.
 fn before_last_step(history: &ReplayHistory) -> PartitionSets {
     let last = history.intent.as_ref().map(|intent| intent.step);
-    let committed = history
+    let sent = history
         .outcomes
         .iter()
         .map(|entry| (entry.step, &entry.moves));
@@ -85,9 +85,7 @@ fn before_last_step(history: &ReplayHistory) -> PartitionSets {
         .uncertain
         .iter()
         .map(|entry| (entry.step, &entry.moves));
-    let earlier = committed
-        .chain(aborted)
-        .filter(|(step, _)| Some(*step) != last);
+    let earlier = sent.chain(aborted).filter(|(step, _)| Some(*step) != last);
     dead_letters(earlier.flat_map(|(_, moves)| moves))
 }
 

@@ -11,9 +11,8 @@ use crate::engine::settle::lag::LagMeter;
 use crate::engine::settle::offsets::UnsettledCause;
 use crate::engine::settle::poll::PollContext;
 use crate::engine::{DlqState, Requests, Run, RunError, StepCounts, outcome};
-use crate::ledger::{Intent, LedgerEntry};
+use crate::ledger::LedgerEntry;
 use crate::pace::guard::RunTotals;
-use crate::time::now;
 use futures::FutureExt;
 use std::time::Duration;
 
@@ -152,7 +151,7 @@ impl Run {
 
     /// Records what the next owner could not find out again: which batches settled, because a pause
     /// may outlast the target's retention, and whether the group's offsets were invalidated. The
-    /// intent lists no messages, because none is in flight and the remaining ones get a new intent.
+    /// intent lists no messages, because none is in flight.
     async fn record_checkpoint(&mut self, is_paused: bool) -> Result<(), RunError> {
         let Some(steps) = self.phase.steps_mut() else {
             return Ok(());
@@ -162,28 +161,10 @@ impl Run {
             .as_ref()
             .is_some_and(|settled| is_paused && settled.batches > steps.recorded.settled_batches);
         let is_newly_invalidated = steps.invalidation().is_some() && !steps.recorded.invalidated;
-        // Messages sent after a pause must be judged and recovered from the offsets at that time,
-        // so they need a new intent.
-        let has_unused_intent = is_paused && steps.intended > 0;
-        if !has_new_settled && !is_newly_invalidated && !has_unused_intent {
+        if !has_new_settled && !is_newly_invalidated {
             return Ok(());
         }
-        steps.intended = 0;
-        let (step, size) = steps
-            .canary
-            .step()
-            .map_or((0, 0), |step| (step.number, step.size));
-        let uid = self.job.start.uid.clone();
-        let (settled, invalidation) = steps.checkpoint();
-        let intent = Intent {
-            uid,
-            step,
-            size,
-            settled,
-            invalidation,
-            at: now(),
-            ..Intent::default()
-        };
+        let intent = steps.checkpoint(&self.job);
         // The next owner does not read the returns before the checkpoint, so it could not take
         // their messages back.
         self.record_with_unconfirmed(vec![LedgerEntry::Intent(intent)])
@@ -195,7 +176,6 @@ impl Run {
             steps
                 .canary
                 .record_step_started(number, size, steps.clock.now());
-            steps.intended = 0;
             steps.pacer.timer = Some(StepTimer::default());
             steps.lag_meter = LagMeter::default();
             steps.before_step = self.account.sent.clone();
@@ -274,8 +254,7 @@ impl Run {
                 steps.consumer_wait.seconds()
             ));
         }
-        let reads_committed = steps.last_sample.group.isolation == "read_committed";
-        if let Some(note) = steps.marker_wait.note(reads_committed) {
+        if let Some(note) = steps.marker_wait.note() {
             return Some(note);
         }
         if let Some(lag) = steps.lag(&self.job) {

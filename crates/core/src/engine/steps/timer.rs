@@ -93,9 +93,8 @@ impl StepTimer {
             }
             times.pending_at = now;
 
-            // The markers of earlier steps may be unfinished too.
-            let markers =
-                offsets.ranges().count() as i64 + watched.baseline_lag(partition).unwrap_or(0);
+            // What was unfinished before the step may be the markers of a transactional producer.
+            let markers = watched.baseline_lag(partition).unwrap_or(0);
             if sampled.lag.is_some_and(|lag| lag <= markers) {
                 times.drained_at.get_or_insert(now);
             }

@@ -23,6 +23,7 @@ fn record(
             .map(|(name, value)| Header::new(name, Some(value)))
             .collect(),
         codec: None,
+        producer_id: -1,
     }
 }
 

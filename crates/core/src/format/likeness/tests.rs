@@ -17,6 +17,7 @@ fn record(key: Option<&str>, value: impl Into<Vec<u8>>) -> Record {
         value: Some(value.into().into()),
         headers: Default::default(),
         codec: None,
+        producer_id: -1,
     }
 }
 

@@ -28,6 +28,7 @@ fn record<K: AsRef<str>, V: AsRef<[u8]>>(headers: &[(K, V)]) -> Record {
         value: Some("v".into()),
         headers,
         codec: None,
+        producer_id: -1,
     }
 }
 

@@ -318,13 +318,8 @@ impl Count {
                 .of_any_id(&at.topic, at.partition)
                 .next()
                 .map_or(&none, |(_, offsets)| offsets);
-            // A transaction marker follows each batch of a replay.
-            let markers = replayed
-                .ranges()
-                .filter(|batch| (start..end).contains(&(batch.end() + 1)))
-                .count() as u64;
 
-            rate.records += start.abs_diff(end) - replayed.len_within(start, end) - markers;
+            rate.records += start.abs_diff(end) - replayed.len_within(start, end);
             rate.failed += failed.within(start, end).len_without(replayed);
             replays += replayed.len_within(start, end);
         }
@@ -483,11 +478,7 @@ mod tests {
             None,
             "a dead letter has not been read"
         );
-        assert_eq!(
-            measure(20, 0..20, 0..15, 0),
-            Some((84, 5)),
-            "a replay and its marker"
-        );
+        assert_eq!(measure(20, 0..20, 0..15, 0), Some((85, 5)), "a replay");
         assert_eq!(
             measure(20, 0..20, 0..0, 90),
             Some((100, 90)),

@@ -14,6 +14,7 @@ fn editable(value: &str, headers: &[(&str, &str)]) -> Editable {
             .map(|(name, value)| Header::new(name, Some(value.as_bytes())))
             .collect(),
         codec: None,
+        producer_id: -1,
     };
     Editable {
         dead_letter: (0, 3),

@@ -66,13 +66,6 @@ pub fn targets(
         .collect()
 }
 
-pub fn has_share_group(targets: &[PreviewTarget]) -> bool {
-    targets
-        .iter()
-        .flat_map(|target| &target.groups)
-        .any(|group| group.type_ == GroupType::Share)
-}
-
 fn preview_target(
     observed: &PreviewObservation,
     settling_group: Option<&str>,

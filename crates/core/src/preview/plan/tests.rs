@@ -306,31 +306,6 @@ fn missing_acl_on_other_dead_letter_topic_is_not_authorized() {
 }
 
 #[test]
-fn batch_limit_applies_if_any_share_group_reads_target() {
-    let batch_limit = |spec: &Value, observed: &PreviewObservation| {
-        planned(spec, observed).policy.max_per_partition
-    };
-    let mut observed = samples::observed(&[("orders", 0..3)]);
-    let other_target = json!({"target": {"topic": "scratch"}});
-    assert_eq!(
-        (
-            batch_limit(&json!({}), &observed),
-            batch_limit(&other_target, &observed)
-        ),
-        (Some(900), None)
-    );
-    observed.readers.push(Reader {
-        has_unsubscribed: false,
-        group: "idle".into(),
-        kind: GroupKind::Share,
-        members: 0,
-        topics: ["scratch".into()].into(),
-    });
-    assert_eq!(batch_limit(&other_target, &observed), Some(900));
-    assert_eq!([100, 4000].map(max_batch_per_partition), [45, 900]);
-}
-
-#[test]
 fn problem_holds_only_its_messages_in_an_automatic_replay() {
     type ObservationChange = fn(&mut PreviewObservation);
     let changes: [(ObservationChange, &str); 5] = [

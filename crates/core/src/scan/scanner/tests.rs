@@ -46,6 +46,7 @@ fn record(offset: i64, timestamp: i64, key: Option<&'static str>) -> Record {
         value,
         headers: Default::default(),
         codec: None,
+        producer_id: -1,
     }
 }
 

@@ -37,6 +37,8 @@ pub struct LedgerView {
     pub has_unrecorded_loss: bool,
     pub required_acceptance: Option<String>,
     pub needs_packer: bool,
+    /// The UIDs of the replays that have an open intent.
+    pub replays_in_flight: Vec<String>,
     pub pack_bytes_per_day: Option<u64>,
 }
 
@@ -102,6 +104,7 @@ impl LedgerCache {
             has_unrecorded_loss: snapshot.has_unrecorded_loss(dlq),
             required_acceptance: snapshot.required_acceptance(dlq),
             needs_packer: snapshot.needs_packer(dlq),
+            replays_in_flight: snapshot.replays_in_flight(dlq),
             pack_bytes_per_day: snapshot.pack_bytes_per_day(dlq),
         })
     }

@@ -205,6 +205,7 @@ mod tests {
             value: Some(value.into()),
             headers: Default::default(),
             codec: None,
+            producer_id: -1,
         }
     }
 

@@ -206,6 +206,7 @@ fn record(offset: i64) -> Record {
         value: Some(offset.to_string().into()),
         headers: Default::default(),
         codec: None,
+        producer_id: -1,
     }
 }
 
