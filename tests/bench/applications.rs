@@ -2,11 +2,11 @@
 //! on both topics.
 
 use super::{TIMEOUT, consumer_time, env_number, print_comparison, start_broker};
-use crate::support::GroupScenario;
+use crate::support::{Filler, GroupScenario};
 use bytes::Bytes;
 use redrive::kafka::TopicPartition;
 use redrive::kafka::record::Header;
-use redrive::kafka::sender::{OutgoingRecord, Sender};
+use redrive::kafka::sender::OutgoingRecord;
 use serde_json::json;
 use std::sync::Arc;
 use std::time::Instant;
@@ -14,7 +14,7 @@ use std::time::Instant;
 const PARTITIONS: i32 = 2;
 const VALUE_BYTES: usize = 100;
 const TRACE_BYTES: usize = 4096;
-/// The number of dead letters per transaction when filling the topic.
+/// The number of dead letters per write when filling the topic.
 const BATCH_SIZE: usize = 1000;
 const WRAPPER: &str = "org.springframework.kafka.listener.ListenerExecutionFailedException";
 const CAUSE: &str = "java.lang.IllegalStateException";
@@ -70,28 +70,19 @@ async fn fill(scenario: &GroupScenario, count: usize) {
     let value = Bytes::from(vec![b'v'; VALUE_BYTES]);
     let trace = stack_trace();
     let base = &scenario.base;
-    let mut sender = Sender::take_over(&base.kafka.settings(), "filling")
-        .await
-        .expect("a producer");
+    let mut filler = Filler::new(base.kafka.settings());
     for batch in 0..count / BATCH_SIZE {
         let numbers = batch * BATCH_SIZE..(batch + 1) * BATCH_SIZE;
         let record = |number| {
             let to = Arc::new(TopicPartition::new(&base.name, number as i32 % PARTITIONS));
             OutgoingRecord::new(to, None, Some(value.clone()))
         };
-        let (next_sender, positions, _) = sender
-            .transact(numbers.map(record).collect(), |_| Vec::new())
-            .await
-            .expect("the records are sent");
+        let positions = filler.write(numbers.map(record).collect()).await;
         let dead_letters = positions
             .iter()
             .map(|sent| dead_letter(scenario, sent.to.partition, sent.offset, &value, &trace))
             .collect();
-        sender = next_sender
-            .transact(dead_letters, |_| Vec::new())
-            .await
-            .expect("the dead letters are sent")
-            .0;
+        filler.write(dead_letters).await;
     }
     commit_all(scenario).await;
 }

@@ -3,11 +3,10 @@
 
 use super::{FILL_BATCH_SIZE, TIMEOUT, env_number, format_seconds, start_scenario};
 use crate::query::run_query;
-use crate::support::outgoing_dead_letter;
-use crate::support::{Scenario, until_within};
+use crate::support::{Filler, Scenario, outgoing_dead_letter, until_within};
 use redrive::api::dlq_query::WhyQuestion;
 use redrive::kafka::TopicPartition;
-use redrive::kafka::sender::{OutgoingRecord, Sender};
+use redrive::kafka::sender::OutgoingRecord;
 use serde_json::json;
 use std::sync::Arc;
 use std::time::{Duration, Instant};
@@ -53,9 +52,7 @@ fn order(id: usize) -> Vec<u8> {
 /// Produces twice `count` orders and the dead letters of those that fail, and moves the group past
 /// all of them.
 pub async fn fill(scenario: &Scenario, count: usize, has_copies: bool) {
-    let mut sender = Sender::take_over(&scenario.kafka.settings(), "filling")
-        .await
-        .expect("a producer");
+    let mut filler = Filler::new(scenario.kafka.settings());
     let partitions: Vec<_> = (0..PARTITIONS)
         .map(|partition| Arc::new(TopicPartition::new(&scenario.name, partition as i32)))
         .collect();
@@ -70,10 +67,7 @@ pub async fn fill(scenario: &Scenario, count: usize, has_copies: bool) {
             )
         };
         let records = ids.clone().map(record).collect();
-        let (next_sender, positions, _) = sender
-            .transact(records, |_| Vec::new())
-            .await
-            .expect("the orders are sent");
+        let positions = filler.write(records).await;
         let mut dead_letters = Vec::new();
         for (id, position) in ids.zip(&positions) {
             ends[id % PARTITIONS] = position.offset + 1;
@@ -85,11 +79,7 @@ pub async fn fill(scenario: &Scenario, count: usize, has_copies: bool) {
                 });
             }
         }
-        sender = next_sender
-            .transact(dead_letters, |_| Vec::new())
-            .await
-            .expect("the dead letters are sent")
-            .0;
+        filler.write(dead_letters).await;
     }
     for (partition, end) in ends.into_iter().enumerate() {
         let offset = json!({"group": scenario.name, "topic": scenario.name, "partition": partition, "offset": end});

@@ -15,29 +15,29 @@ mod load;
 mod masking;
 mod originals;
 mod painting;
+mod producing;
 mod querying;
 mod queues;
 mod reordering;
 mod sending;
 mod soak;
 mod takeover;
-mod transactions;
 
 use crate::support::{
-    DEFAULT_JVM_OPTIONS, Kafka, KafkaOptions, Operator, Scenario, java, message,
+    DEFAULT_JVM_OPTIONS, Filler, Kafka, KafkaOptions, Operator, Scenario, java, message,
     outgoing_dead_letter, reason, until_within,
 };
 use bytes::Bytes;
 use redrive::api::DLQReplayStatus;
 use redrive::kafka::TopicPartition;
-use redrive::kafka::sender::{OutgoingRecord, Sender};
+use redrive::kafka::sender::OutgoingRecord;
 use serde_json::{Value, json};
 use std::sync::Arc;
 use std::time::{Duration, Instant};
 
 /// The timeout for one measurement.
 const TIMEOUT: Duration = Duration::from_secs(600);
-/// The number of records per transaction when filling topics.
+/// The number of records per write when filling topics.
 const FILL_BATCH_SIZE: usize = 10_000;
 /// The peak memory of one replay without a rate limit.
 const MAX_REPLAY_MIB: u64 = 200;
@@ -149,9 +149,7 @@ async fn fill_queue(
     value: impl Fn(usize) -> Bytes,
     layout: Layout,
 ) {
-    let mut sender = Sender::take_over(&kafka.settings(), "filling")
-        .await
-        .expect("a producer");
+    let mut filler = Filler::new(kafka.settings());
     let values: Vec<_> = (0..FILL_BATCH_SIZE).map(value).collect();
     let partitions: Vec<_> = (0..layout.source_partitions)
         .map(|partition| Arc::new(TopicPartition::new(name, partition)))
@@ -164,10 +162,9 @@ async fn fill_queue(
                 Some(values[i].clone()),
             )
         };
-        let (next_sender, positions, _) = sender
-            .transact((0..FILL_BATCH_SIZE).map(record).collect(), |_| Vec::new())
-            .await
-            .expect("the records are sent");
+        let positions = filler
+            .write((0..FILL_BATCH_SIZE).map(record).collect())
+            .await;
         let dead_letters = positions
             .iter()
             .map(|position| OutgoingRecord {
@@ -180,11 +177,7 @@ async fn fill_queue(
                 )
             })
             .collect();
-        sender = next_sender
-            .transact(dead_letters, |_| Vec::new())
-            .await
-            .expect("the dead letters are sent")
-            .0;
+        filler.write(dead_letters).await;
     }
 }
 
@@ -215,13 +208,7 @@ async fn run_baseline(class: &str, arguments: &[&str]) -> String {
 
 /// Returns the records per second of kafka-producer-perf-test.sh, which by default is idempotent
 /// and uses `acks=all`.
-async fn producer_rate(
-    kafka: &Kafka,
-    topic: &str,
-    count: usize,
-    size: usize,
-    extra_arguments: &[&str],
-) -> f64 {
+async fn producer_rate(kafka: &Kafka, topic: &str, count: usize, size: usize) -> f64 {
     let servers = format!("bootstrap.servers={}", kafka.direct());
     let count = count.to_string();
     let size = size.to_string();
@@ -238,7 +225,7 @@ async fn producer_rate(
     ];
     let stdout = run_baseline(
         "org.apache.kafka.tools.ProducerPerformance",
-        &[&arguments[..], &[&servers, "acks=all"], extra_arguments].concat(),
+        &[&arguments[..], &[&servers, "acks=all"]].concat(),
     )
     .await;
     let last = stdout

@@ -3,9 +3,9 @@
 
 use super::applications::commit_all;
 use super::{TIMEOUT, consumer_time, env_number, print_comparison, start_broker};
-use crate::support::GroupScenario;
+use crate::support::{Filler, GroupScenario};
 use redrive::kafka::TopicPartition;
-use redrive::kafka::sender::{OutgoingRecord, Sender};
+use redrive::kafka::sender::OutgoingRecord;
 use redrive_core::originals::MAX_DEAD_LETTERS;
 use serde_json::json;
 use std::sync::Arc;
@@ -79,9 +79,7 @@ async fn measure(scenario: &GroupScenario, count: usize, failed: usize) {
 /// The failures are spread evenly. Their copies have another layout, and no key.
 async fn fill(scenario: &GroupScenario, count: usize, failed: usize) {
     let base = &scenario.base;
-    let mut sender = Sender::take_over(&base.kafka.settings(), "filling")
-        .await
-        .expect("a producer");
+    let mut filler = Filler::new(base.kafka.settings());
     let sources = [0, 1].map(|partition| Arc::new(TopicPartition::new(&base.name, partition)));
     let order = |id: usize| {
         format!(
@@ -97,19 +95,12 @@ async fn fill(scenario: &GroupScenario, count: usize, failed: usize) {
                 Some(order(id).into()),
             )
         });
-        sender = sender
-            .transact(records.collect(), |_| Vec::new())
-            .await
-            .expect("the records are sent")
-            .0;
+        filler.write(records.collect()).await;
     }
     let to = Arc::new(TopicPartition::new(&scenario.dead_letter_topic, 0));
     let copies =
         (0..failed).map(|index| order(index * (count / failed) + index % 2).replace(',', ", "));
     let copies = copies.map(|copy| OutgoingRecord::new(to.clone(), None, Some(copy.into())));
-    sender
-        .transact(copies.collect(), |_| Vec::new())
-        .await
-        .expect("the dead letters are sent");
+    filler.write(copies.collect()).await;
     commit_all(scenario).await;
 }

@@ -4,9 +4,9 @@ use super::{
     FILL_BATCH_SIZE, MAX_REPLAY_MIB, env_number, measure_full_replay, print_row, producer_rate,
     replay_rate, start_scenario,
 };
-use crate::support::{SeededRng, outgoing_dead_letter};
+use crate::support::{Filler, SeededRng, outgoing_dead_letter};
 use redrive::kafka::TopicPartition;
-use redrive::kafka::sender::{OutgoingRecord, Sender};
+use redrive::kafka::sender::OutgoingRecord;
 use serde_json::json;
 use std::sync::Arc;
 
@@ -17,9 +17,7 @@ async fn random_failures() {
     let name = "bench-reordering";
     let count = env_number("BENCH_LETTERS", 1_000_000).next_multiple_of(FILL_BATCH_SIZE);
     let scenario = start_scenario(name, 2, 1).await;
-    let mut sender = Sender::take_over(&scenario.kafka.settings(), "filling")
-        .await
-        .expect("a producer");
+    let mut filler = Filler::new(scenario.kafka.settings());
     let value = bytes::Bytes::from(vec![b'v'; SIZE]);
     let partitions = [0, 1].map(|partition| Arc::new(TopicPartition::new(name, partition)));
     let mut sources = Vec::new();
@@ -28,16 +26,12 @@ async fn random_failures() {
             OutgoingRecord::new(partitions[index % 2].clone(), None, Some(value.clone()))
         };
         let records = (0..FILL_BATCH_SIZE).map(record).collect();
-        let (next_sender, positions, _) = sender
-            .transact(records, |_| Vec::new())
-            .await
-            .expect("the records are sent");
+        let positions = filler.write(records).await;
         sources.extend(
             positions
                 .iter()
                 .map(|position| (position.to.partition, position.offset)),
         );
-        sender = next_sender;
     }
     let mut rng = SeededRng::from_seed(1);
     for index in 1..sources.len() {
@@ -48,16 +42,12 @@ async fn random_failures() {
             .iter()
             .map(|(partition, offset)| outgoing_dead_letter(&scenario.name, *partition, *offset, 1))
             .collect();
-        sender = sender
-            .transact(dead_letters, |_| Vec::new())
-            .await
-            .expect("the dead letters are sent")
-            .0;
+        filler.write(dead_letters).await;
     }
 
     let peer = format!("{name}-peer");
     scenario.clients.create_topic(&peer, 2, json!({})).await;
-    let baseline = producer_rate(scenario.kafka, &peer, count, SIZE, &[]).await;
+    let baseline = producer_rate(scenario.kafka, &peer, count, SIZE).await;
     measure_full_replay(&scenario, count + 2, MAX_REPLAY_MIB).await;
     let measured = replay_rate(&scenario, count).await;
     let label =

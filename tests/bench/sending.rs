@@ -14,7 +14,7 @@ use tokio::process::Command;
 
 #[derive(Clone, Copy, PartialEq)]
 enum SendTo {
-    /// An ordinary replay. A share group reads the source, which keeps transactions small.
+    /// An ordinary replay, which also watches the share group of the source.
     Source,
     /// A topic without a share group. The records keep the headers of their dead letters.
     OtherTopic,
@@ -116,7 +116,7 @@ async fn measure(size: usize, count: usize, layout: Layout, target: SendTo) {
         detail += " to a share group";
     }
 
-    let baseline = producer_rate(scenario.kafka, &format!("{name}-peer"), count, size, &[]).await;
+    let baseline = producer_rate(scenario.kafka, &format!("{name}-peer"), count, size).await;
     scenario.create_replay("run", spec).await;
     // The group has no members, so an ordinary replay would go on to wait for one.
     let sent = count + 2;

@@ -4,10 +4,9 @@
 use super::{
     TIMEOUT, consumer_time, env_number, filled_scenario, format_seconds, print_comparison,
 };
-use crate::support::{Operator, Scenario, until_within};
+use crate::support::{Filler, Operator, Scenario, until_within};
 use redrive::kafka::admin::Admin;
 use redrive::kafka::offset_set::OffsetSet;
-use redrive::kafka::sender::Sender;
 use redrive::kafka::{TopicId, TopicPartition};
 use redrive::ledger::{End, Ledger, LedgerEntry, Move, Outcome, Start};
 use serde_json::json;
@@ -79,19 +78,13 @@ async fn fill_ledger(scenario: &Scenario, entries: usize) {
         .topic_ids(&[dlq.clone(), NAME.into()].into())
         .await
         .expect("the topic IDs");
-    let mut sender = Sender::take_over(&scenario.kafka.settings(), "filling")
-        .await
-        .expect("a producer");
+    let mut filler = Filler::new(scenario.kafka.settings());
     for index in 0..entries / ENTRIES_PER_REPLAY as usize {
         let records = earlier_replay(index, ids[NAME])
             .iter()
             .map(|entry| entry.outgoing(&ledger, ids[&dlq]))
             .collect();
-        sender = sender
-            .transact(records, |_| Vec::new())
-            .await
-            .expect("entries")
-            .0;
+        filler.write(records).await;
     }
 }
 
@@ -125,9 +118,8 @@ async fn with_a_long_ledger() {
     let before = end_offset().await;
     let start = Instant::now();
     let new_leader = Operator::start(NAME, &[]).await;
-    // One extra offset may be just the previous transaction's marker.
     until_within(TIMEOUT, "the next batch", end_offset, |offset| {
-        *offset > before + 1
+        *offset > before
     })
     .await;
     let label = format!(

@@ -4,14 +4,14 @@ use crate::support::Kafka;
 use crate::support::proxy::INIT_PRODUCER_ID;
 use bytes::{Buf, BufMut};
 use redrive::kafka::TopicPartition;
-use redrive::kafka::sender::{OutgoingRecord, Sender};
+use redrive::kafka::sender::{OutgoingRecord, TransactionalProducer};
 use serde_json::json;
 use tokio::io::{AsyncReadExt, AsyncWriteExt};
 use tokio::net::TcpStream;
 
 const NAME: &str = "epochs-run-out";
 
-/// Takes the next epoch, and returns the producer ID with it. A `Sender` for each would open tens
+/// Takes the next epoch, and returns the producer ID with it. A producer for each would open tens
 /// of thousands of connections.
 async fn next_epoch(broker: &mut TcpStream) -> (i64, i16) {
     const VERSION: i16 = 1;
@@ -45,13 +45,17 @@ async fn next_epoch(broker: &mut TcpStream) -> (i64, i16) {
 async fn fencing_holds_when_the_epochs_run_out() {
     let kafka = Kafka::shared().await;
     kafka.clients().create_topic(NAME, 1, json!({})).await;
-    let take_over = async || Sender::take_over(&kafka.settings(), NAME).await.unwrap();
-    let send = async |sender: Sender| {
-        let record = OutgoingRecord::new(TopicPartition::new(NAME, 0).into(), None, None);
-        sender
-            .transact(vec![record], |_| Vec::new())
+    let take_over = async || {
+        TransactionalProducer::take_over(&kafka.settings(), NAME)
             .await
-            .map(|(sender, ..)| sender)
+            .unwrap()
+    };
+    let send = async |producer: TransactionalProducer| {
+        let record = OutgoingRecord::new(TopicPartition::new(NAME, 0).into(), None, None);
+        producer
+            .transact(vec![record])
+            .await
+            .map(|(producer, _)| producer)
     };
 
     let mut previous = take_over().await;

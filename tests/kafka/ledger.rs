@@ -6,7 +6,7 @@ use crate::support::{Kafka, until};
 use rdkafka::producer::{BaseRecord, Producer};
 use redrive::kafka::admin::Admin;
 use redrive::kafka::offset_set::{OffsetSet, PartitionSets};
-use redrive::kafka::sender::{OutgoingRecord, SendError, Sender};
+use redrive::kafka::sender::{OutgoingRecord, SendError, TransactionalProducer};
 use redrive::kafka::settings::Settings;
 use redrive::kafka::{TopicId, TopicPartition};
 use redrive::ledger::{
@@ -45,8 +45,8 @@ impl LedgerFixture {
         Ledger::ensure(&self.admin, &self.spec).await.unwrap()
     }
 
-    async fn sender(&self, dlq: TopicId) -> Sender {
-        Sender::take_over(
+    async fn producer(&self, dlq: TopicId) -> TransactionalProducer {
+        TransactionalProducer::take_over(
             &self.settings,
             &format!("redrive.{}.{dlq}", self.spec.topic),
         )
@@ -55,12 +55,17 @@ impl LedgerFixture {
     }
 }
 
-async fn write(sender: Sender, ledger: &Ledger, dlq: TopicId, entries: &[LedgerEntry]) -> Sender {
+async fn write(
+    producer: TransactionalProducer,
+    ledger: &Ledger,
+    dlq: TopicId,
+    entries: &[LedgerEntry],
+) -> TransactionalProducer {
     let records: Vec<OutgoingRecord> = entries
         .iter()
         .map(|entry| entry.outgoing(ledger, dlq))
         .collect();
-    sender.transact(records, |_| Vec::new()).await.unwrap().0
+    producer.transact(records).await.unwrap().0
 }
 
 fn claim(term: u64) -> LedgerEntry {
@@ -185,17 +190,17 @@ async fn history_holds_only_its_own_queues_entries() {
     let other_dlq = TopicId::from_u128(33);
     assert!(fixture.read(&ledger, dlq).await.unwrap().is_empty());
 
-    let sender = fixture.sender(dlq).await;
-    let sender = write(sender, &ledger, dlq, &[claim(2), start("a")]).await;
+    let producer = fixture.producer(dlq).await;
+    let producer = write(producer, &ledger, dlq, &[claim(2), start("a")]).await;
     let other = write(
-        fixture.sender(other_dlq).await,
+        fixture.producer(other_dlq).await,
         &ledger,
         other_dlq,
         &[claim(9), start("b")],
     )
     .await;
-    let sender = write(sender, &ledger, dlq, &[outcome("a", 1), outcome("a", 2)]).await;
-    drop((sender, other));
+    let producer = write(producer, &ledger, dlq, &[outcome("a", 1), outcome("a", 2)]).await;
+    drop((producer, other));
 
     let history = fixture.read(&ledger, dlq).await.unwrap();
     assert_eq!(history.claim.as_ref().map(|claim| claim.term), Some(2));
@@ -233,15 +238,15 @@ async fn cached_history_matches_a_fresh_read() {
             .await
             .unwrap()
     };
-    let mut sender = write(
-        fixture.sender(dlq).await,
+    let mut producer = write(
+        fixture.producer(dlq).await,
         &ledger,
         dlq,
         &[claim(1), start("a")],
     )
     .await;
     for step in 1..=3 {
-        sender = write(sender, &ledger, dlq, &[outcome("a", step)]).await;
+        producer = write(producer, &ledger, dlq, &[outcome("a", step)]).await;
         let (one, other) =
             tokio::try_join!(fixture.read(&ledger, dlq), fixture.read(&ledger, dlq)).unwrap();
         assert!(
@@ -287,7 +292,7 @@ async fn entry_of_several_mebibytes_round_trips() {
     let size = entry.outgoing(&ledger, dlq).value.unwrap().len();
     assert!(size > 5 << 20, "{size} bytes");
     write(
-        fixture.sender(dlq).await,
+        fixture.producer(dlq).await,
         &ledger,
         dlq,
         std::slice::from_ref(&entry),
@@ -312,10 +317,10 @@ async fn ten_thousand_entries_are_read() {
     let ledger = fixture.ensure().await;
     let dlq = TopicId::from_u128(2);
     let entries: Vec<LedgerEntry> = (0..10_000).map(|step| outcome("a", step)).collect();
-    let mut sender = fixture.sender(dlq).await;
-    sender = write(sender, &ledger, dlq, &[start("a")]).await;
+    let mut producer = fixture.producer(dlq).await;
+    producer = write(producer, &ledger, dlq, &[start("a")]).await;
     for batch in entries.chunks(100) {
-        sender = write(sender, &ledger, dlq, batch).await;
+        producer = write(producer, &ledger, dlq, batch).await;
     }
     let history = fixture.read(&ledger, dlq).await.unwrap();
     assert_eq!(
@@ -329,30 +334,22 @@ async fn ten_thousand_entries_are_read() {
     );
 }
 
-#[tokio::test(flavor = "multi_thread")]
+#[tokio::test]
 async fn successor_reads_only_committed_entries() {
     let fixture = fixture(1).await;
     let ledger = fixture.ensure().await;
     let dlq = TopicId::from_u128(3);
     let first = write(
-        fixture.sender(dlq).await,
+        fixture.producer(dlq).await,
         &ledger,
         dlq,
         &[claim(1), start("a")],
     )
     .await;
-    // Pause the first sender in a transaction, which the second sender's initialization then
-    // aborts.
-    let (paused, is_paused) = tokio::sync::oneshot::channel();
-    let (resume, resumed) = std::sync::mpsc::channel::<()>();
-    let open = vec![outcome("a", 1).outgoing(&ledger, dlq)];
-    let first = tokio::spawn(first.transact(open, move |_| {
-        paused.send(()).unwrap();
-        tokio::task::block_in_place(|| resumed.recv().unwrap());
-        Vec::new()
-    }));
-    is_paused.await.unwrap();
-    let second = fixture.sender(dlq).await;
+    // The second producer's initialization aborts the first one's open transaction.
+    let entries = vec![outcome("a", 1).outgoing(&ledger, dlq)];
+    let open = first.write(entries).await.unwrap();
+    let second = fixture.producer(dlq).await;
     let history = fixture.read(&ledger, dlq).await.unwrap();
     assert_eq!(history.claim.as_ref().map(|claim| claim.term), Some(1));
     assert!(
@@ -363,9 +360,8 @@ async fn successor_reads_only_committed_entries() {
             .outcomes
             .is_empty()
     );
-    resume.send(()).unwrap();
     assert!(matches!(
-        first.await.unwrap().err(),
+        open.commit().await.err(),
         Some(SendError::Fenced { .. })
     ));
     write(second, &ledger, dlq, &[claim(2)]).await;
@@ -400,7 +396,7 @@ async fn read_waits_for_other_open_transactions() {
         )
         .unwrap();
     other.flush(Duration::from_secs(10)).unwrap();
-    write(fixture.sender(dlq).await, &ledger, dlq, &[claim(7)]).await;
+    write(fixture.producer(dlq).await, &ledger, dlq, &[claim(7)]).await;
 
     let commit = async {
         tokio::time::sleep(Duration::from_secs(1)).await;
@@ -437,13 +433,13 @@ async fn undecodable_entry_error_has_its_offset() {
     let dlq = TopicId::from_u128(6);
     let mut unknown_version = claim(1).outgoing(&ledger, dlq);
     unknown_version.value = Some(r#"{"v":2,"kind":"claim","entry":{}}"#.into());
-    let (sender, sent, _) = fixture
-        .sender(dlq)
+    let (producer, sent) = fixture
+        .producer(dlq)
         .await
-        .transact(vec![unknown_version], |_| Vec::new())
+        .transact(vec![unknown_version])
         .await
         .unwrap();
-    drop(sender);
+    drop(producer);
     let error = fixture.read(&ledger, dlq).await.unwrap_err();
     assert!(
         matches!(&error, LedgerError::DecodeFailed { at, .. } if at.offset == sent[0].offset),

@@ -1,11 +1,16 @@
 //! Kafka quotas slow Redrive down but cause no failures.
 
 use super::helpers::{TestTopic, collect};
-use crate::support::{Kafka, KafkaOptions, Scenario, accept, base64, java, message, reason};
+use crate::support::{
+    Filler, Kafka, KafkaOptions, Scenario, WAIT_TIMEOUT, accept, base64, java, message, reason,
+};
 use redrive::api::DLQReplayStatus;
 use redrive::kafka::admin::{Admin, NewTopic};
+use redrive::kafka::connection::Deadline;
 use redrive::kafka::reader::{Order, Reader};
-use redrive::kafka::sender::{OutgoingRecord, Sender};
+use redrive::kafka::sender::{
+    IdempotentProducer, OutgoingRecord, Permit, TRANSACTION_TIMEOUT, TransactionalProducer,
+};
 use redrive::kafka::settings::Settings;
 use redrive::kafka::{Isolation, TopicPartition};
 use serde_json::json;
@@ -151,19 +156,36 @@ async fn long_throttle_shortens_batch_without_loss() {
     let kafka = Kafka::shared().await;
     let topic = TestTopic::create(&kafka.settings(), "quota-cut", 1, &[]).await;
     let settings = set_quota(kafka, "quota-cut", "producer_byte_rate=5000").await;
-    let sender = Sender::take_over_with_limit(&settings, &topic.name, 1 << 20)
+    let ledger = TransactionalProducer::take_over(&settings, &topic.name)
         .await
-        .expect("a sender");
-    let closing = records(&topic, 1, 7);
-    let (_, sent, closed) = sender
-        .transact(records(&topic, 3, 500_000), |_| closing)
+        .expect("a transactional producer");
+    let producer = IdempotentProducer::start(&settings, [].into(), 1 << 20)
+        .await
+        .expect("a producer");
+    let throttle = || settings.cluster_state.throttles.produce.remaining();
+    let until_throttled = || {
+        if throttle().is_zero() {
+            Permit::All
+        } else {
+            Permit::Retries
+        }
+    };
+
+    let mut delivery = producer.deliver(records(&topic, 3, 500_000));
+    delivery
+        .run(Deadline::within(WAIT_TIMEOUT), until_throttled)
+        .await
+        .expect("no attempt fails");
+    let delivered = delivery.finish();
+    let sent = Vec::from_iter(delivered.acknowledged.iter().map(|ack| ack.index));
+    assert_eq!((sent, delivered.unclear), (vec![0], vec![]));
+
+    // The batch's outcome must commit although the throttle outlasts a transaction.
+    assert!(throttle() > TRANSACTION_TIMEOUT);
+    ledger
+        .transact(records(&topic, 1, 7))
         .await
         .expect("a commit");
-    assert_eq!((sent.len(), sent[0].index, closed.len()), (1, 0, 1));
-    assert!(
-        settings.cluster_state.throttles.produce.remaining()
-            > redrive::kafka::sender::TRANSACTION_TIMEOUT
-    );
     let read = topic.read_all(0, Isolation::ReadCommitted).await;
     assert_eq!(
         read.iter().map(|record| record.size()).collect::<Vec<_>>(),
@@ -175,13 +197,9 @@ async fn long_throttle_shortens_batch_without_loss() {
 async fn reader_timeout_excludes_throttle_time() {
     let kafka = Kafka::shared().await;
     let topic = TestTopic::create(&kafka.settings(), "quota-read", 1, &[]).await;
-    let sender = Sender::take_over(&topic.settings, &topic.name)
-        .await
-        .expect("a sender");
-    sender
-        .transact(records(&topic, 8, 100_000), |_| vec![])
-        .await
-        .expect("a commit");
+    Filler::new(kafka.settings())
+        .write(records(&topic, 8, 100_000))
+        .await;
     let settings = set_quota(kafka, "quota-read", "consumer_byte_rate=50000").await;
     let spans = topic.span(0, 0, 8);
     let timeout = Duration::from_secs(5);

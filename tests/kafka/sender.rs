@@ -1,14 +1,15 @@
 //! Transactional sends to a real broker: commits, aborts and fencing.
 
 use super::helpers::{TestTopic, offsets};
-use crate::support::Kafka;
 use crate::support::proxy::{END_TXN, Gate, Side};
+use crate::support::{Kafka, SeededRng};
 use bytes::Bytes;
+use futures::FutureExt;
 use redrive::kafka::Isolation::{ReadCommitted, ReadUncommitted};
 use redrive::kafka::TopicPartition;
 use redrive::kafka::admin::{Admin, OffsetSpec};
 use redrive::kafka::record::Header;
-use redrive::kafka::sender::{Acknowledgment, OutgoingRecord, SendError, Sender};
+use redrive::kafka::sender::{OutgoingRecord, SendError, TransactionalProducer};
 use redrive::kafka::settings::Settings;
 use std::sync::Arc;
 
@@ -29,8 +30,26 @@ fn outgoing(topic: &TestTopic, partition: i32, value: &str) -> OutgoingRecord {
     OutgoingRecord::new(partition_of(topic, partition), None, value)
 }
 
-fn no_closing_records(_: &[Acknowledgment]) -> Vec<OutgoingRecord> {
-    Vec::new()
+async fn take_over(topic: &TestTopic, id: &str) -> TransactionalProducer {
+    TransactionalProducer::take_over(&topic.settings, id)
+        .await
+        .unwrap()
+}
+
+/// Returns a record whose value compression cannot shrink.
+fn incompressible(topic: &TestTopic, partition: i32, bytes: usize) -> OutgoingRecord {
+    let mut rng = SeededRng::from_seed(1);
+    let value = (0..bytes).map(|_| rng.below(256) as u8).collect();
+    OutgoingRecord::new(partition_of(topic, partition), None, Some(value))
+}
+
+/// Returns the indexes of the records that the error rejects.
+#[track_caller]
+fn rejected(error: &SendError) -> &[usize] {
+    match error {
+        SendError::Rejected { records, .. } => records,
+        other => panic!("not a rejection: {other}"),
+    }
 }
 
 fn header<'h>(key: &'h [u8], value: Option<&'h [u8]>) -> Header<'h> {
@@ -70,14 +89,9 @@ fn edge_case_records(topic: &TestTopic) -> Vec<OutgoingRecord> {
 #[tokio::test]
 async fn records_arrive_unchanged_and_in_order() {
     let topic = TestTopic::create(&settings().await, "exact", 3, &[]).await;
-    let sender = Sender::take_over(&topic.settings, &transactional_id())
-        .await
-        .unwrap();
+    let producer = take_over(&topic, &transactional_id()).await;
     let records = edge_case_records(&topic);
-    let (_, sent, _) = sender
-        .transact(records.clone(), no_closing_records)
-        .await
-        .unwrap();
+    let (_, sent) = producer.transact(records.clone()).await.unwrap();
     assert!(sent.iter().all(|ack| ack.to == partition_of(&topic, 2)));
     assert!(
         sent.iter()
@@ -96,33 +110,41 @@ async fn records_arrive_unchanged_and_in_order() {
 }
 
 #[tokio::test]
-async fn closing_records_join_the_transaction() {
-    let topic = TestTopic::create(&settings().await, "closing", 2, &[]).await;
-    let mut sender = Sender::take_over(&topic.settings, &transactional_id())
+async fn partitions_of_a_transaction_commit_together() {
+    let topic = TestTopic::create(&settings().await, "together", 2, &[]).await;
+    let mut producer = take_over(&topic, &transactional_id()).await;
+    let mut committed = [Vec::new(), Vec::new()];
+    for round in 0..3 {
+        let records = (0..100)
+            .map(|number| outgoing(&topic, number % 2, &format!("{round}/{number}")))
+            .collect();
+        let open = producer.write(records).await.unwrap();
+        for (partition, expected) in (0..).zip(&committed) {
+            let written = topic.read_all(partition, ReadUncommitted).await;
+            assert_eq!(written.len(), expected.len() + 50);
+            assert!(stable_end(&topic, partition).await <= written[expected.len()].offset);
+        }
+
+        let (next_producer, sent) = open.commit().await.unwrap();
+        producer = next_producer;
+        for ack in sent {
+            committed[ack.to.partition as usize].push(ack.offset);
+        }
+        for (partition, expected) in (0..).zip(&committed) {
+            let read = topic.read_all(partition, ReadCommitted).await;
+            assert_eq!(&offsets(&read), expected);
+        }
+    }
+}
+
+/// Returns the offset at which `read_committed` consumers stop.
+async fn stable_end(topic: &TestTopic, partition: i32) -> i64 {
+    let partitions = [TopicPartition::new(&topic.name, partition)].into();
+    let ends = Admin::connect(&topic.settings)
+        .offsets(&partitions, OffsetSpec::Latest, ReadCommitted)
         .await
         .unwrap();
-    for round in 0..3i64 {
-        let records = (0..100)
-            .map(|number| outgoing(&topic, 0, &format!("{round}/{number}")))
-            .collect();
-        let ledger = partition_of(&topic, 1);
-        let closing = move |acks: &[Acknowledgment]| {
-            let offsets: Vec<i64> = acks.iter().map(|ack| ack.offset).collect();
-            let value = Some(format!("{offsets:?}").into());
-            vec![OutgoingRecord::new(ledger, None, value)]
-        };
-        let (next_sender, sent, closed) = sender.transact(records, closing).await.unwrap();
-        sender = next_sender;
-        let read = topic.read_all(0, ReadCommitted).await;
-        let last: Vec<i64> = offsets(&read).split_off(100 * round as usize);
-        assert_eq!(last, sent.iter().map(|ack| ack.offset).collect::<Vec<_>>());
-        let entries = topic.read_all(1, ReadCommitted).await;
-        assert_eq!(offsets(&entries).last(), Some(&closed[0].offset));
-        assert_eq!(
-            entries.last().unwrap().value,
-            Some(format!("{last:?}").into())
-        );
-    }
+    ends.into_values().next().unwrap().unwrap()
 }
 
 #[tokio::test]
@@ -135,27 +157,20 @@ async fn failed_transaction_commits_nothing() {
     )
     .await;
     let id = transactional_id();
-    let sender = Sender::take_over(&topic.settings, &id).await.unwrap();
+    let producer = take_over(&topic, &id).await;
     let mut records: Vec<_> = (0..500)
         .map(|number| outgoing(&topic, number % 2, "small"))
         .collect();
-    records.insert(123, outgoing(&topic, 1, &"x".repeat(400_000)));
-    let error = sender
-        .transact(records, no_closing_records)
-        .await
-        .err()
-        .unwrap();
-    assert!(
-        matches!(&error, SendError::Rejected { index: 123, .. }),
-        "{error}"
-    );
+    records.insert(123, incompressible(&topic, 1, 400_000));
+    let error = producer.transact(records).await.err().unwrap();
+    assert_eq!(rejected(&error), [123]);
 
     // Initializing the next producer aborts the transaction that the failed one left open.
-    let sender = Sender::take_over(&topic.settings, &id).await.unwrap();
+    let producer = take_over(&topic, &id).await;
     assert!(topic.read_all(0, ReadCommitted).await.is_empty());
     assert!(topic.read_all(1, ReadCommitted).await.is_empty());
-    let (_, sent, _) = sender
-        .transact(vec![outgoing(&topic, 0, "again")], no_closing_records)
+    let (_, sent) = producer
+        .transact(vec![outgoing(&topic, 0, "again")])
         .await
         .unwrap();
     assert_eq!(
@@ -173,112 +188,68 @@ async fn rejected_record_is_not_reported_as_fencing() {
         &[("cleanup.policy", "compact")],
     )
     .await;
-    let sender = Sender::take_over(&topic.settings, &transactional_id())
-        .await
-        .unwrap();
+    let producer = take_over(&topic, &transactional_id()).await;
     let keyed = |partition: i32| OutgoingRecord {
         key: (partition == 0).then(|| vec![1].into()),
         ..outgoing(&topic, partition, "")
     };
-    let error = sender
-        .transact(vec![keyed(0), keyed(0), keyed(1)], no_closing_records)
+    let error = producer
+        .transact(vec![keyed(0), keyed(0), keyed(1)])
         .await
         .err()
         .unwrap();
-    assert!(
-        matches!(&error, SendError::Rejected { index: 2, .. }),
-        "{error}"
-    );
+    assert_eq!(rejected(&error), [2]);
 }
 
 #[tokio::test]
 async fn missing_target_is_rejected() {
     let mut topic = TestTopic::create(&settings().await, "missing", 1, &[]).await;
-    let sender = Sender::take_over(&topic.settings, &transactional_id())
-        .await
-        .unwrap();
-    let error = sender
-        .transact(vec![outgoing(&topic, 5, "value")], no_closing_records)
+    let producer = take_over(&topic, &transactional_id()).await;
+    let error = producer
+        .transact(vec![outgoing(&topic, 5, "value")])
         .await
         .err()
         .unwrap();
-    assert!(
-        matches!(&error, SendError::Rejected { index: 0, .. }),
-        "{error}"
-    );
+    assert_eq!(rejected(&error), [0]);
     topic.name.push_str(".never");
-    let sender = Sender::take_over(&topic.settings, &transactional_id())
-        .await
-        .unwrap();
-    let error = sender
-        .transact(vec![outgoing(&topic, 0, "value")], no_closing_records)
+    let producer = take_over(&topic, &transactional_id()).await;
+    let error = producer
+        .transact(vec![outgoing(&topic, 0, "value")])
         .await
         .err()
         .unwrap();
     assert!(!matches!(&error, SendError::Fenced { .. }), "{error}");
 }
 
-/// Returns a callback that pauses a transaction after its records are acknowledged, until `resumed`
-/// receives.
-fn pause(
-    paused: std::sync::mpsc::Sender<()>,
-    resumed: std::sync::mpsc::Receiver<()>,
-    closing: Vec<OutgoingRecord>,
-) -> impl FnOnce(&[Acknowledgment]) -> Vec<OutgoingRecord> + Send + 'static {
-    move |_| {
-        paused.send(()).unwrap();
-        tokio::task::block_in_place(|| resumed.recv().unwrap());
-        closing
-    }
-}
-
-#[tokio::test(flavor = "multi_thread")]
-async fn sender_is_fenced_during_transaction() {
+#[tokio::test]
+async fn producer_is_fenced_during_transaction() {
     let topic = TestTopic::create(&settings().await, "fenced", 2, &[]).await;
     let id = transactional_id();
-    for closing in [vec![outgoing(&topic, 1, "entry")], Vec::new()] {
-        let first = Sender::take_over(&topic.settings, &id).await.unwrap();
-        let (paused, is_paused) = std::sync::mpsc::channel();
-        let (resume, resumed) = std::sync::mpsc::channel();
-        let records = vec![outgoing(&topic, 0, "from the first sender")];
-        let before = topic.end(0);
-        let first = tokio::spawn(first.transact(records, pause(paused, resumed, closing)));
-        tokio::task::spawn_blocking(move || is_paused.recv().unwrap())
-            .await
-            .unwrap();
-        assert_eq!(topic.end(0), before + 1, "the record has arrived");
+    let first = take_over(&topic, &id).await;
+    let records = [0, 1].map(|partition| outgoing(&topic, partition, "first"));
+    let open = first.write(records.into()).await.unwrap();
+    assert_eq!([topic.end(0), topic.end(1)], [1, 1], "both have arrived");
 
-        let second = Sender::take_over(&topic.settings, &id).await.unwrap();
-        resume.send(()).unwrap();
-        let error = first.await.unwrap().err().unwrap();
-        assert!(matches!(&error, SendError::Fenced { .. }), "{error}");
+    let second = take_over(&topic, &id).await;
+    let error = open.commit().await.err().unwrap();
+    assert!(matches!(&error, SendError::Fenced { .. }), "{error}");
 
-        let (_, sent, _) = second
-            .transact(
-                vec![outgoing(&topic, 0, "from the second sender")],
-                no_closing_records,
-            )
-            .await
-            .unwrap();
-        assert!(
-            topic
-                .read_all(0, ReadUncommitted)
-                .await
-                .iter()
-                .any(|record| record.offset == before)
-        );
-        let committed = offsets(&topic.read_all(0, ReadCommitted).await);
-        assert!(
-            !committed.contains(&before) && committed.contains(&sent[0].offset),
-            "{committed:?}"
-        );
-        assert!(topic.read_all(1, ReadCommitted).await.is_empty());
-    }
+    let records = vec![outgoing(&topic, 0, "second")];
+    let (_, sent) = second.transact(records).await.unwrap();
+    assert_eq!(
+        offsets(&topic.read_all(0, ReadUncommitted).await),
+        [0, sent[0].offset]
+    );
+    assert_eq!(
+        offsets(&topic.read_all(0, ReadCommitted).await),
+        [sent[0].offset]
+    );
+    assert!(topic.read_all(1, ReadCommitted).await.is_empty());
 }
 
 /// The proxy holds the first EndTxn request, lets its retry through, and releases it during the
 /// next transaction.
-#[tokio::test(flavor = "multi_thread")]
+#[tokio::test]
 async fn late_commit_does_not_commit_next_transaction() {
     let kafka = Kafka::shared().await;
     let topic = TestTopic::create(&Settings::plaintext(kafka.proxied()), "stray", 1, &[]).await;
@@ -291,32 +262,21 @@ async fn late_commit_does_not_commit_next_transaction() {
     };
     let request = kafka.proxy.hold(gate(Side::Request));
     let response = kafka.proxy.hold(gate(Side::Response));
-    let sender = Sender::take_over(&topic.settings, &id).await.unwrap();
-    let (sender, first, _) = sender
-        .transact(vec![outgoing(&topic, 0, "first")], no_closing_records)
+    let producer = take_over(&topic, &id).await;
+    let (producer, first) = producer
+        .transact(vec![outgoing(&topic, 0, "first")])
         .await
         .unwrap();
 
-    let (paused, is_paused) = std::sync::mpsc::channel();
-    let (resume, resumed) = std::sync::mpsc::channel();
     let next = vec![outgoing(&topic, 0, "next")];
-    let next = tokio::spawn(sender.transact(next, pause(paused, resumed, Vec::new())));
-    tokio::task::spawn_blocking(move || is_paused.recv().unwrap())
-        .await
-        .unwrap();
+    let next = producer.write(next).await.unwrap();
     request.release();
     response.reached().await;
     response.release();
-    let partition = [TopicPartition::new(&topic.name, 0)].into();
-    let stable = Admin::connect(&topic.settings)
-        .offsets(&partition, OffsetSpec::Latest, ReadCommitted)
-        .await
-        .unwrap();
-    resume.send(()).unwrap();
-    let (_, next, _) = next.await.unwrap().unwrap();
+    let stable = stable_end(&topic, 0).await;
+    let (_, next) = next.commit().await.unwrap();
     assert_eq!(
-        stable.into_values().next(),
-        Some(Ok(next[0].offset)),
+        stable, next[0].offset,
         "the second transaction was still open"
     );
     assert_eq!(
@@ -326,17 +286,17 @@ async fn late_commit_does_not_commit_next_transaction() {
 }
 
 #[tokio::test]
-async fn sender_is_fenced_between_transactions() {
+async fn producer_is_fenced_between_transactions() {
     let topic = TestTopic::create(&settings().await, "fenced", 1, &[]).await;
     let id = transactional_id();
-    let first = Sender::take_over(&topic.settings, &id).await.unwrap();
-    let (first, sent, _) = first
-        .transact(vec![outgoing(&topic, 0, "early")], no_closing_records)
+    let first = take_over(&topic, &id).await;
+    let (first, sent) = first
+        .transact(vec![outgoing(&topic, 0, "early")])
         .await
         .unwrap();
-    let _second = Sender::take_over(&topic.settings, &id).await.unwrap();
+    let _second = take_over(&topic, &id).await;
     let error = first
-        .transact(vec![outgoing(&topic, 0, "late")], no_closing_records)
+        .transact(vec![outgoing(&topic, 0, "late")])
         .await
         .err()
         .unwrap();
@@ -347,25 +307,17 @@ async fn sender_is_fenced_between_transactions() {
     );
 }
 
-#[tokio::test(flavor = "multi_thread")]
+#[tokio::test]
 async fn dropped_transaction_is_not_committed() {
     let topic = TestTopic::create(&settings().await, "abandoned", 1, &[]).await;
     let id = transactional_id();
-    let sender = Sender::take_over(&topic.settings, &id).await.unwrap();
-    let (paused, is_paused) = std::sync::mpsc::channel();
-    let (resume, resumed) = std::sync::mpsc::channel();
-    let sending = tokio::spawn(sender.transact(
-        vec![outgoing(&topic, 0, "value")],
-        pause(paused, resumed, Vec::new()),
-    ));
-    tokio::task::spawn_blocking(move || is_paused.recv().unwrap())
-        .await
-        .unwrap();
-    sending.abort();
-    assert!(sending.await.is_err_and(|error| error.is_cancelled()));
-    resume.send(()).unwrap();
+    let producer = take_over(&topic, &id).await;
+    let records = vec![outgoing(&topic, 0, "value")];
+    let open = producer.write(records).await.unwrap();
+    // A task that was aborted during the write gets this far.
+    assert!(open.commit().now_or_never().is_none());
 
-    Sender::take_over(&topic.settings, &id).await.unwrap();
+    take_over(&topic, &id).await;
     assert_eq!(topic.read_all(0, ReadUncommitted).await.len(), 1);
     assert!(topic.read_all(0, ReadCommitted).await.is_empty());
 }
@@ -373,14 +325,12 @@ async fn dropped_transaction_is_not_committed() {
 #[tokio::test]
 async fn large_batch_spans_many_partitions() {
     let topic = TestTopic::create(&settings().await, "batch", 8, &[]).await;
-    let sender = Sender::take_over(&topic.settings, &transactional_id())
-        .await
-        .unwrap();
+    let producer = take_over(&topic, &transactional_id()).await;
     let value = "v".repeat(1000);
     let records: Vec<_> = (0..32_000)
         .map(|number| outgoing(&topic, number % 8, &value))
         .collect();
-    let (_, sent, _) = sender.transact(records, no_closing_records).await.unwrap();
+    let (_, sent) = producer.transact(records).await.unwrap();
     for partition in 0..8 {
         let acknowledged: Vec<i64> = sent
             .iter()

@@ -10,7 +10,7 @@ use crate::support::{
 use redrive::api::{Backlog, conditions};
 use redrive::kafka::admin::Admin;
 use redrive::kafka::offset_set::{OffsetSet, PartitionSets};
-use redrive::kafka::sender::Sender;
+use redrive::kafka::sender::TransactionalProducer;
 use redrive::kafka::{TopicId, TopicPartition};
 use redrive::ledger::{Dismissed, Follower, Ledger, LedgerEntry, LedgerSpec, Move, Outcome};
 use serde_json::json;
@@ -528,17 +528,14 @@ async fn follower_reads_incrementally() {
     let first_dlq = TopicId::from_u128(2);
     let second_dlq = TopicId::from_u128(3);
     let write = async |dlq: TopicId, entries: &[LedgerEntry]| {
-        let sender = Sender::take_over(&settings, &format!("read-on.{dlq}"))
+        let producer = TransactionalProducer::take_over(&settings, &format!("read-on.{dlq}"))
             .await
-            .expect("a sender");
+            .expect("a producer");
         let records = entries
             .iter()
             .map(|entry| entry.outgoing(&ledger, dlq))
             .collect();
-        sender
-            .transact(records, |_| Vec::new())
-            .await
-            .expect("they are written");
+        producer.transact(records).await.expect("they are written");
     };
     let follower = Follower::new(&settings, &admin);
     let read = async || follower.read(&ledger).await.expect("the ledger is read");

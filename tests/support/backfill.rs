@@ -1,25 +1,29 @@
 //! Writes a queue's past directly to Kafka, which is much faster than living through it. All topics
 //! have one partition.
 
-use super::{Kafka, Operator, outgoing_dead_letter};
+use super::{Filler, Kafka, Operator, outgoing_dead_letter};
 use bytes::Bytes;
 use redrive_kafka::admin::Admin;
 use redrive_kafka::offset_set::OffsetSet;
-use redrive_kafka::sender::{OutgoingRecord, Sender};
+use redrive_kafka::sender::OutgoingRecord;
 use redrive_kafka::{TopicId, TopicPartition};
-use redrive_ledger::{End, Intent, Ledger, LedgerEntry, LedgerSpec, Move, Origins, Outcome, Start};
+use redrive_ledger::{
+    End, Intent, IntentTarget, Ledger, LedgerEntry, LedgerSpec, Move, Origins, Outcome, Start,
+};
 use serde_json::json;
 use std::ops::Range;
 use std::sync::Arc;
 
-const RECORDS_PER_TRANSACTION: usize = 10_000;
+const RECORDS_PER_WRITE: usize = 10_000;
+/// Stands for the producer of every past replay. No intent stays open, so nothing looks for it.
+const PRODUCER_ID: i64 = 1_000_000;
 
 /// The queue, its group and its source topic have the same name. The group must have no members.
 pub struct Backfill {
     kafka: &'static Kafka,
     namespace: String,
     ledger: Ledger,
-    sender: Option<Sender>,
+    filler: Filler,
     /// Replays are a millisecond apart from this time on, which is an hour ago.
     started_at: i64,
     /// The size of the source records that are written from now on.
@@ -73,15 +77,12 @@ impl Backfill {
         let ledger = Ledger::ensure(&Admin::connect(&kafka.settings()), &spec)
             .await
             .expect("a ledger");
-        let sender = Sender::take_over(&kafka.settings(), &format!("backfill.{namespace}"))
-            .await
-            .expect("a producer");
         let started_at = jiff::Timestamp::now().as_millisecond() - 3_600_000;
         Self {
             kafka,
             namespace: namespace.into(),
             ledger,
-            sender: Some(sender),
+            filler: Filler::new(kafka.settings()),
             started_at,
             value_bytes: 100,
             is_scattered: false,
@@ -107,7 +108,7 @@ impl Backfill {
         let sent = self.produce(queue, replays * messages).await;
         self.consume(queue, &sent).await;
         let dead_letters = self.dead_letter(queue, &originals).await;
-        let mut records = Vec::new();
+        let (mut records, mut bytes) = (Vec::new(), 0);
         for first in (0..replays * messages).step_by(messages) {
             let range = first..first + messages;
             let offsets = Offsets {
@@ -116,11 +117,15 @@ impl Backfill {
                 sent: &sent[range],
             };
             let entries = self.entries(queue, source_id, &offsets);
-            records.extend(
-                entries
-                    .iter()
-                    .map(|entry| entry.outgoing(&self.ledger, dlq_id)),
-            );
+            let entries = entries.map(|entry| entry.outgoing(&self.ledger, dlq_id));
+            // One record batch holds whole replays, or an operator could recover an open intent.
+            let added: usize = entries.iter().map(OutgoingRecord::batch_bytes).sum();
+            if bytes + added > Filler::BATCH_BYTES {
+                self.write(records.drain(..)).await;
+                bytes = 0;
+            }
+            records.extend(entries);
+            bytes += added;
         }
         self.write(records.into_iter()).await;
         dead_letters
@@ -181,6 +186,13 @@ impl Backfill {
             uid: uid.clone(),
             size,
             dlq_offsets: start.selected.clone(),
+            targets: vec![IntentTarget {
+                topic: queue.into(),
+                id: source_id,
+                partition: 0,
+                end_offset: offsets.sent[0],
+            }],
+            producer_id: Some(PRODUCER_ID),
             at,
             ..Intent::default()
         };
@@ -257,17 +269,12 @@ impl Backfill {
     pub async fn write(&mut self, mut records: impl Iterator<Item = OutgoingRecord>) -> Vec<i64> {
         let mut offsets = Vec::new();
         loop {
-            let batch: Vec<_> = records.by_ref().take(RECORDS_PER_TRANSACTION).collect();
+            let batch: Vec<_> = records.by_ref().take(RECORDS_PER_WRITE).collect();
             if batch.is_empty() {
                 return offsets;
             }
-            let sender = self.sender.take().expect("a producer");
-            let (sender, positions, _) = sender
-                .transact(batch, |_| Vec::new())
-                .await
-                .expect("the records are written");
-            offsets.extend(positions.iter().map(|position| position.offset));
-            self.sender = Some(sender);
+            let written = self.filler.write(batch).await;
+            offsets.extend(written.iter().map(|position| position.offset));
         }
     }
 }

@@ -36,7 +36,8 @@ pub enum Side {
 }
 
 /// Selects the `nth` request (counting from 1) with this API key whose bytes include all of
-/// `contains`, or its response.
+/// `contains`, or its response. A request with replayed records has no transactional ID, and names
+/// its topic by ID, so select it by the records' headers.
 #[derive(Clone, Debug)]
 pub struct Gate {
     pub api: i16,
@@ -51,7 +52,15 @@ struct GateState {
     last: u32,
     match_count: Mutex<u32>,
     held: watch::Sender<bool>,
-    released: watch::Sender<bool>,
+    /// `None` while the gate is closed.
+    fate: watch::Sender<Option<Fate>>,
+}
+
+/// What becomes of the frames that a gate holds.
+#[derive(Clone, Copy, PartialEq, Eq)]
+enum Fate {
+    Released,
+    Discarded,
 }
 
 impl GateState {
@@ -71,11 +80,20 @@ impl GateState {
         (self.gate.nth..=self.last).contains(&match_count)
     }
 
-    async fn hold(&self) {
+    /// An error ends the frame's connection.
+    async fn hold(&self) -> io::Result<()> {
+        let mut fate = self.fate.subscribe();
+        let is_open = fate.borrow().is_some();
         self.held.send_replace(true);
-        let mut released = self.released.subscribe();
-        // An error means that the test has finished.
-        let _ = released.wait_for(|released| *released).await;
+        if is_open {
+            return Ok(());
+        }
+
+        let fate = fate.wait_for(Option::is_some).await;
+        if fate.is_ok_and(|fate| *fate == Some(Fate::Discarded)) {
+            return Err(io::ErrorKind::ConnectionAborted.into());
+        }
+        Ok(())
     }
 }
 
@@ -110,7 +128,18 @@ impl GateHandle {
     }
 
     pub fn release(&self) {
-        self.0.released.send_replace(true);
+        self.open(Fate::Released);
+    }
+
+    /// Loses what is held now, and closes its connections. Later requests pass.
+    pub fn discard(&self) {
+        self.open(Fate::Discarded);
+    }
+
+    fn open(&self, fate: Fate) {
+        self.0.fate.send_modify(|current| {
+            current.get_or_insert(fate);
+        });
     }
 }
 
@@ -252,7 +281,7 @@ impl KafkaProxy {
             last,
             match_count: Mutex::new(0),
             held: watch::Sender::new(false),
-            released: watch::Sender::new(false),
+            fate: watch::Sender::new(None),
         };
         let state = Arc::new(state);
         self.gates
@@ -470,7 +499,7 @@ async fn proxy_requests(
         let gates: Vec<_> = faults.gates.lock().expect("no panic while locked").clone();
         for gate in gates.iter().filter(|gate| gate.should_hold(api, &frame)) {
             match gate.gate.side {
-                Side::Request => gate.hold().await,
+                Side::Request => gate.hold().await?,
                 Side::Response => {
                     in_flight
                         .lock()
@@ -511,7 +540,7 @@ async fn proxy_responses(
             .gates
             .remove(&correlation_id);
         if let Some(gate) = gate {
-            gate.hold().await;
+            gate.hold().await?;
         }
         faults.delay_frame(Side::Response).await;
         write_frame(&mut to, &frame).await?;

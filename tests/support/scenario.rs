@@ -220,22 +220,19 @@ impl Scenario {
         ids
     }
 
-    /// Asserts that the source topic holds exactly the records that the status lists, once each, at
-    /// both isolation levels.
+    /// Asserts that the source topic holds each record that the status lists as sent, and besides
+    /// them only uncertain ones. None is there twice, and both isolation levels see the same.
     pub async fn assert_status_matches_kafka(&self, replay: &str, status: &DLQReplayStatus) {
         let dlq = self.dead_letter_topic();
         let committed = self.replayed(&self.name, replay, "read_committed").await;
         let appended = self.replayed(&self.name, replay, "read_uncommitted").await;
-        assert_eq!(
-            committed,
-            dead_letter_headers(&dlq, &[&status.sent]),
-            "sent"
-        );
-        assert_eq!(
-            appended,
-            dead_letter_headers(&dlq, &[&status.sent, &status.uncertain]),
-            "sent and uncertain"
-        );
+        assert_eq!(committed, appended, "a record is not committed");
+
+        let uncertain = dead_letter_headers(&dlq, &[&status.uncertain]);
+        let mut expected = dead_letter_headers(&dlq, &[&status.sent]);
+        expected.extend(uncertain.into_iter().filter(|id| appended.contains(id)));
+        expected.sort();
+        assert_eq!(appended, expected, "sent, or uncertain and delivered");
     }
 
     pub async fn apply_dlq(&self, overrides: Value) {
@@ -461,11 +458,13 @@ impl Scenario {
         until_within(timeout, description, get, is_reached).await.1
     }
 
-    /// Starts a replay and kills the operator after it has written the first batch but before it
-    /// commits.
+    /// Starts a replay, and kills the operator while its first batch is on the way to the broker.
+    /// The batch never arrives, but the next owner cannot know that, so its messages are uncertain.
     pub async fn crash_before_first_commit(&self, name: &str, mut spec: Value) {
-        let contains = vec![self.ledger(), "\"kind\":\"outcome\"".into()];
-        let held = self.kafka.proxy.hold(Gate {
+        let replay = format!("{}/{name}/", self.namespace);
+        let contains = vec!["redrive.dead_letter".into(), replay];
+        // Each partition's records can have a request of their own.
+        let held = self.kafka.proxy.hold_with_retries(Gate {
             api: PRODUCE,
             contains,
             nth: 1,
@@ -479,6 +478,7 @@ impl Scenario {
         held.reached().await;
         self.operator.kill();
         self.operator.until_exited().await;
+        held.discard();
     }
 
     /// Waits until the replay has sent at least `count` messages.

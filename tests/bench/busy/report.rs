@@ -194,7 +194,7 @@ async fn list_unconfirmed(scenario: &Scenario, service: &Service) -> Result<Unco
 fn is_excused(failure: &FailedOrder, unconfirmed: &Unconfirmed, restarts: &[Range<i64>]) -> bool {
     match unconfirmed.get(&failure.id) {
         None => false,
-        // A consumer may never see the record of an aborted transaction.
+        // The record of an interrupted batch may never have reached the broker.
         Some(UnconfirmedCause::Interrupted) => true,
         Some(_) => restarts.iter().any(|restart| {
             let window = restart.start - RESTART_MARGIN_MILLIS..restart.end + RESTART_MARGIN_MILLIS;
