@@ -42,7 +42,7 @@ import org.apache.kafka.common.serialization.StringSerializer;
  * start half-fixed    starts one that has the second
  * start fixed         starts one that ships every order
  * stop                stops it
- * topics              lists the topics with their end offsets, which include transaction markers
+ * topics              lists the topics with their end offsets
  * report              counts what an independent consumer finds on the topic, and what was shipped
  * </pre>
  */

@@ -42,7 +42,7 @@ produce() { # COUNT
   done | kafka_tool ConsoleProducer --topic "$topic" --reader-property parse.key=true
 }
 
-# The lag may never reach 0, because a queue with automatic replay adds records and transaction markers.
+# The lag may never reach 0, because a queue with automatic replay adds records.
 until_committed() { # COUNT
   for _ in $(seq 60); do
     kafka_tool consumer.group.ConsumerGroupCommand --describe --group "$group" 2>/dev/null |

@@ -14,5 +14,3 @@ spec:
   groupConfig:
     # The group's first consumer starts at the oldest record. By default it would skip everything produced before it joined.
     share.auto.offset.reset: earliest
-    # Replays are sent in transactions. Without this, kafka-console-share-consumer.sh stalls after the first.
-    share.isolation.level: read_committed

@@ -26,13 +26,9 @@ pub fn may_have_messages(queue: &QueueView) -> bool {
     queue.open_count() != Some(0) && !queue.awaits_topic()
 }
 
-/// Puts the queues in the order of their replays. A share group that reads uncommitted records can
-/// wait minutes for a transaction marker, so it must not keep the others waiting.
+/// Puts the queues in the order of their replays.
 pub fn sort(queues: &mut [QueueView]) {
-    queues.sort_by_cached_key(|queue| {
-        let name = (queue.namespace().to_owned(), queue.name().to_owned());
-        (queue.may_wait_for_markers(), name)
-    });
+    queues.sort_by(|a, b| (a.namespace(), a.name()).cmp(&(b.namespace(), b.name())));
 }
 
 /// Returns a new analysis of each queue, because a shared one could predate a relapse.

@@ -202,7 +202,7 @@ pub enum RedeliveryCause {
 /// Why a message may or may not have been processed.
 #[derive(Serialize, Deserialize, Clone, Copy, Debug, PartialEq, Eq)]
 pub enum UnconfirmedCause {
-    /// The transaction that was replaying it was aborted.
+    /// A replay was interrupted while sending it.
     Interrupted,
     /// Retention deleted the replayed record before the group processed it.
     Expired,
@@ -276,8 +276,7 @@ pub struct Attempt {
     /// True for the attempts that led to this dead letter. The outcome of later attempts is not
     /// looked up.
     pub came_back: bool,
-    /// The transaction was aborted, so only `read_uncommitted` consumers can have received the
-    /// record at `target`.
+    /// The replay was interrupted while sending, so consumers may or may not have received it.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub cut_off: bool,
     /// The replay had an edit.
@@ -480,7 +479,7 @@ pub struct SentAnswer {
     /// Selected dead letters that were definitely not sent or dismissed, because they remain or
     /// were skipped.
     pub unsent: Vec<PartitionRanges>,
-    /// Dead letters whose transaction is in flight or was aborted.
+    /// Dead letters that are being sent, or whose send was interrupted.
     pub uncertain: Vec<PartitionRanges>,
 }
 

@@ -57,9 +57,6 @@ pub struct DiscoveredGroup {
     #[serde(skip_serializing_if = "Option::is_none")]
     pub configured_topic: Option<String>,
     pub copy_records: bool,
-    pub read_committed: bool,
-    /// Whether the group has its own isolation level, which it can have before it exists.
-    pub isolation_is_set: bool,
     /// Why the group's configs or offsets cannot be read.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub error: Option<String>,

@@ -69,7 +69,7 @@ pub enum SendOutcome {
     /// The record settled, but a failure could have gone unnoticed.
     NoFailureSeen,
     Returned,
-    /// The transaction was aborted, so only `read_uncommitted` consumers can have received it.
+    /// The replay was interrupted while sending, so consumers may or may not have received it.
     Interrupted,
     Unconfirmed,
     /// The record has neither settled nor returned yet.

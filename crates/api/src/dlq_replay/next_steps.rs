@@ -20,12 +20,9 @@ use serde::{Deserialize, Serialize};
 use std::collections::BTreeSet;
 
 const STALLED: &str = "Check that the group's consumers are running, and whether they are still \
-                       busy with slow jobs, which need a longer step timeout. If one is running \
-                       but receives nothing, restart it, and set share.isolation.level: \
-                       read_committed in the queue's groupConfig so that it does not stall again";
-const STALLED_WITH_READ_COMMITTED: &str = "Check that the group's consumers are running, and \
-     whether they are still busy with slow jobs, which need a longer step timeout. If one receives \
-     nothing, it may be stuck on aborted records: see docs/reference/replay-states.md";
+                       busy with slow jobs, which need a longer step timeout";
+const MAY_ARRIVE: &str =
+    "Those of an interrupted replay may or may not have been delivered, and may still arrive";
 const NOT_COMMITTING: &str = "Check the application's log. It may be stuck on a replayed message, \
                               which blocks the live traffic of that partition. It may also commit \
                               less often than the queue's commitIntervalSeconds says, or only \
@@ -308,10 +305,10 @@ impl Adviser<'_> {
                 );
             }
         } else if reason(self.replay) == Some(Reason::NoneSettled) && watch.active {
-            let note = match status::settlement_report(self.replay) {
-                _ if !self.is_share_group() => NOT_COMMITTING,
-                Some(report) if report.read_committed => STALLED_WITH_READ_COMMITTED,
-                _ => STALLED,
+            let note = if self.is_share_group() {
+                STALLED
+            } else {
+                NOT_COMMITTING
             };
             self.note(1, note);
         }
@@ -397,18 +394,9 @@ impl Adviser<'_> {
                 counted(count, "message")
             ),
         );
-        let has_aborted = progress(self.replay).uncertain > 0;
-        if has_aborted && self.is_share_group() {
-            self.note(
-                1,
-                "Only consumers with read_uncommitted may receive those of an interrupted replay",
-            );
-        } else if has_aborted {
-            self.note(
-                1,
-                "Those of an interrupted replay usually did arrive, because most consumers read \
-                 uncommitted records",
-            );
+        let was_interrupted = progress(self.replay).uncertain > 0;
+        if was_interrupted {
+            self.note(1, MAY_ARRIVE);
         }
         let selection = format!("{} --unconfirmed --remainder-of {}", self.queue, self.name);
         if is_tracked {
@@ -421,8 +409,10 @@ impl Adviser<'_> {
         } else {
             self.list_sent(count);
         }
-        if has_aborted && self.watch().active {
-            return self.note(count, "Wait until the group has moved past <it|them>");
+        // A group that has not reached the sent messages has not reached these either. The end of
+        // the watch proves nothing about them, so the user must still check the application.
+        if was_interrupted && self.watch().active {
+            return self.note(count, "Do not send <it|them> again yet");
         }
         // Only `rest` repeats the edit, the target and the allowed readers.
         if reason(self.replay) != Some(Reason::LedgerLost) {

@@ -84,8 +84,8 @@ pub struct DLQReplayStatus {
     #[serde(skip_serializing_if = "Option::is_none")]
     pub sent_truncated: Option<bool>,
 
-    /// Offsets of dead letters whose transaction was aborted. Consumers with read_uncommitted may
-    /// have received them, so they are unconfirmed.
+    /// Offsets of dead letters whose send was interrupted. They may or may not have been delivered,
+    /// so they are unconfirmed.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     #[schemars(
         length(min = 1, max = 1000),
@@ -93,7 +93,7 @@ pub struct DLQReplayStatus {
     )]
     pub uncertain: Vec<PartitionRanges>,
 
-    /// Offsets of dead letters whose transaction outcome is not known yet. No replay selects them
+    /// Offsets of dead letters in a batch whose outcome is not recorded yet. No replay selects them
     /// until it is.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     #[schemars(
@@ -312,11 +312,11 @@ pub struct Progress {
     #[schemars(range(min = 0))]
     pub selected: i64,
 
-    /// Messages sent in a committed transaction.
+    /// Messages that were written to the target.
     #[schemars(range(min = 0))]
     pub sent: i64,
 
-    /// Messages in an aborted transaction. Consumers with read_uncommitted may have received them.
+    /// Messages whose send was interrupted. They may or may not have been delivered.
     #[schemars(range(min = 0))]
     pub uncertain: i64,
 
@@ -349,7 +349,7 @@ pub struct Progress {
     #[schemars(range(min = 0))]
     pub skipped: i64,
 
-    /// Messages in a transaction whose outcome is not known yet.
+    /// Messages in a batch whose outcome is not recorded yet.
     #[schemars(range(min = 0))]
     pub in_doubt: i64,
 
@@ -385,7 +385,7 @@ pub struct Step {
     #[schemars(range(min = 0))]
     pub size: i64,
 
-    /// Messages of the step that were sent in a committed transaction.
+    /// Messages of the step that were written to the target.
     #[schemars(range(min = 0))]
     pub sent: i64,
 

@@ -10,7 +10,7 @@ use super::page::{Contents, Page, fit};
 use crate::api::QueueKind;
 use crate::api::dlq_query::{DiscoverAnswer, DiscoverQuestion, DiscoveredGroup, Recipient};
 use crate::kafka::admin::{Admin, AdminError, required_acl};
-use crate::kafka::config::{COPY_RECORD, ISOLATION_LEVEL, TOPIC_NAME};
+use crate::kafka::config::{COPY_RECORD, TOPIC_NAME};
 use crate::kafka::settings::Settings;
 use crate::kafka::share_groups::{GroupKind, GroupListing};
 use crate::queue::loss::{MIN_SHARE_VERSION, broker_settings, longest_prefix};
@@ -138,7 +138,7 @@ async fn add_share_configs(
         .map(|group| group.id.clone())
         .collect();
     let mut configs = admin
-        .group_configs_named(&ids, &[TOPIC_NAME, COPY_RECORD, ISOLATION_LEVEL])
+        .group_configs_named(&ids, &[TOPIC_NAME, COPY_RECORD])
         .await?;
     for group in groups {
         match configs.remove(&group.id) {
@@ -148,8 +148,6 @@ async fn add_share_configs(
                     .filter(|name| !name.is_empty())
                     .map(str::to_owned);
                 group.copy_records = configs.is_true(COPY_RECORD);
-                group.read_committed = configs.value(ISOLATION_LEVEL) == Some("read_committed");
-                group.isolation_is_set = configs.is_set(ISOLATION_LEVEL);
             }
             Some(Err(broker_error)) => {
                 let acl = required_acl("DescribeConfigs", "group", &group.id);

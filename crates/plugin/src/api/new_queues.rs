@@ -44,19 +44,10 @@ pub struct NewQueue {
 pub enum Settings {
     Share {
         copy_records: bool,
-        isolation: Isolation,
+        read_committed: bool,
         retention: Option<Retention>,
     },
     Consumer(DeadLetterFormat),
-}
-
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum Isolation {
-    /// The queue sets `read_committed`.
-    Set,
-    AlreadyReadCommitted,
-    /// The group is or may be live, and keeps reading uncommitted records.
-    Kept,
 }
 
 #[derive(Default)]

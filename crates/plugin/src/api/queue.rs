@@ -206,15 +206,6 @@ impl QueueView {
         !self.id().is_consumer_group() || self.status().is_some_and(|status| status.share_group)
     }
 
-    /// Whether the group may fetch a transaction marker alone, which librdkafka never acknowledges.
-    pub fn may_wait_for_markers(&self) -> bool {
-        let QueueObject::Share(queue) = &self.object else {
-            return self.has_share_group();
-        };
-        let level = queue.spec.group_config.get("share.isolation.level");
-        level.is_none_or(|level| level != "read_committed")
-    }
-
     pub fn broker(&self) -> Option<&BrokerStatus> {
         self.status()?.broker.as_ref()
     }

@@ -48,7 +48,7 @@ pub struct CreateArgs {
     /// Name of GROUP's queue [default: derived from GROUP]
     #[arg(long, requires = "group")]
     pub name: Option<String>,
-    /// Set share.isolation.level to read_committed for share groups that already exist, too
+    /// Set share.isolation.level to read_committed in each ShareGroupDLQ
     #[arg(long)]
     pub read_committed: bool,
     /// Do not copy the key and value into a share group's dead letters

@@ -89,7 +89,7 @@ impl EditSession<'_> {
         edit::ensure_open(&message)?;
         if message.is_unconfirmed() && !self.args.unconfirmed {
             let row = &message.answer.message;
-            let cause = uncertain::cause(row, self.queue.kind);
+            let cause = uncertain::cause(row);
             let remedy = "If it was not processed, add --unconfirmed.";
             return Err(Failure::new(format!(
                 "{} is unconfirmed. {cause} {remedy}",

@@ -211,7 +211,7 @@ fn add_notes(
     {
         page.text(uncounted);
     }
-    page.text(uncertain::causes(&answer.messages, queue.kind).join("\n"));
+    page.text(uncertain::causes(&answer.messages).join("\n"));
     if list.has_original_timestamps {
         page.text(application::ORIGINAL_TIMESTAMPS);
     }

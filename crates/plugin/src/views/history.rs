@@ -73,7 +73,7 @@ pub fn events(
     for entry in entries {
         events.push(match entry {
             HistoryEntry::Failed(failed) => failure(failed, verb, message, kind),
-            HistoryEntry::Sent(sent) => send(sent, kind),
+            HistoryEntry::Sent(sent) => send(sent),
             HistoryEntry::Dismissed(request) => requested("Dismissed", request, ""),
             HistoryEntry::Reopened(request) => requested("Reopened", request, ""),
             HistoryEntry::Other => HistoryEvent {
@@ -115,7 +115,7 @@ fn is_shown(failed: &Failed, shown: &Message) -> bool {
     (failed.partition, failed.offset) == (shown.partition, shown.offset)
 }
 
-fn send(sent: &Sent, kind: QueueKind) -> HistoryEvent {
+fn send(sent: &Sent) -> HistoryEvent {
     let verb = if sent.outcome == SendOutcome::Interrupted {
         "Interrupted while sending"
     } else {
@@ -137,10 +137,7 @@ fn send(sent: &Sent, kind: QueueKind) -> HistoryEvent {
         SendOutcome::Processed => " It was processed.",
         SendOutcome::NoFailureSeen => " No failure was seen, but one could have gone unnoticed.",
         SendOutcome::Returned => " It failed again.",
-        SendOutcome::Interrupted if kind == QueueKind::ConsumerGroupDLQ => {
-            " Most consumers read uncommitted records, so it probably arrived."
-        }
-        SendOutcome::Interrupted => " Consumers with read_committed did not receive that record.",
+        SendOutcome::Interrupted => " It may or may not have been delivered.",
         SendOutcome::Unconfirmed => " It may or may not have been processed.",
         SendOutcome::Unsettled => " It has no result yet.",
         SendOutcome::Unknown => " The ledger does not say whether the group processed it.",

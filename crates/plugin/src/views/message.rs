@@ -77,7 +77,7 @@ impl MessageDetails {
             trace: root_cause_first(&error_text(answer.trace.as_ref())),
             notes: notes(answer, has_exception, is_source_known),
             unconfirmed: (message.state == MessageState::Uncertain)
-                .then(|| uncertain::cause(message, kind)),
+                .then(|| uncertain::cause(message)),
             origin: if is_copy && has_exception {
                 application::copy_note(fidelity)
             } else {

@@ -96,9 +96,9 @@ impl ReplaySteps {
         } else {
             Box::new(std::iter::empty())
         };
-        // A step does not count the messages of an aborted or open transaction.
-        let has_open_transaction = progress.in_doubt > 0 && status::is_finished(replay);
-        let unsent = if progress.uncertain > 0 || has_open_transaction {
+        // A step does not count the messages of an interrupted batch.
+        let has_open_batch = progress.in_doubt > 0 && status::is_finished(replay);
+        let unsent = if progress.uncertain > 0 || has_open_batch {
             "not sent or possibly sent"
         } else {
             "not sent"

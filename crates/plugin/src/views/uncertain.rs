@@ -3,13 +3,11 @@
 
 use super::messages::MessageLabel;
 use super::text::counted;
-use redrive_api::QueueKind;
 use redrive_api::dlq_query::{Message, RedeliveryCause, Uncertain, UnconfirmedCause};
 use std::collections::BTreeMap;
 
-/// Added to the advice for a consumer group, where sending a message again is the greater risk.
-pub const USUALLY_ARRIVED: &str = "Those of an interrupted replay usually did arrive, because \
-                                   most consumers read uncommitted records.";
+/// Added to the advice to check or resend unconfirmed messages.
+pub const MAY_ARRIVE: &str = "Those of an interrupted replay may still arrive.";
 
 pub fn warning(uncertain: &Uncertain) -> String {
     describe(uncertain.count.cast_signed())
@@ -29,16 +27,13 @@ pub fn describe(count: i64) -> String {
 }
 
 /// Explains the unconfirmed ones among `messages`, with a line for each cause.
-pub fn causes(messages: &[Message], kind: QueueKind) -> Vec<String> {
+pub fn causes(messages: &[Message]) -> Vec<String> {
     let mut by_cause: BTreeMap<&str, Vec<&Message>> = BTreeMap::new();
     for message in messages
         .iter()
         .filter(|message| message.redelivery.is_some() || message.unconfirmed.is_some())
     {
-        by_cause
-            .entry(cause(message, kind))
-            .or_default()
-            .push(message);
+        by_cause.entry(cause(message)).or_default().push(message);
     }
     let mut lines = Vec::new();
     for (cause, messages) in by_cause {
@@ -54,7 +49,7 @@ pub fn causes(messages: &[Message], kind: QueueKind) -> Vec<String> {
 }
 
 /// Explains the state `Uncertain` of one message.
-pub fn cause(message: &Message, kind: QueueKind) -> &'static str {
+pub fn cause(message: &Message) -> &'static str {
     if message.wrong_record_sent {
         return "The queue's mapping was wrong, so a replay sent another record in place of this \
                 message. Redrive has not sent the message itself.";
@@ -64,13 +59,9 @@ pub fn cause(message: &Message, kind: QueueKind) -> &'static str {
     }
     match message.unconfirmed {
         None => "A replay is sending this message, or was interrupted while sending it.",
-        Some(UnconfirmedCause::Interrupted) if kind == QueueKind::ConsumerGroupDLQ => {
-            "A replay was interrupted while sending this message. If it was written, it probably \
-             did arrive, because most consumers read uncommitted records."
-        }
         Some(UnconfirmedCause::Interrupted) => {
-            "A replay was interrupted while sending this message. Consumers with read_committed \
-             did not receive it; others may have."
+            "A replay was interrupted while sending this message. It may or may not have been \
+             delivered, and may still arrive."
         }
         Some(UnconfirmedCause::Expired) => {
             "Retention deleted the replayed record before the group processed it."

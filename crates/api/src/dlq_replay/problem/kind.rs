@@ -283,7 +283,6 @@ problems! {
     StepTimeoutShort: Replay, Warns, Sends;
     /// The step timeout is only slightly above the commit interval.
     NearCommitInterval: Replay, Warns, Sends;
-    ConsumerMayStall: Replay, Warns, Sends;
     HiddenReaders: Replay, Warns, Sends;
     PositionsUnverified: Replay, Warns, Sends;
     TopicsUnread: Replay, Warns, Sends;

@@ -88,7 +88,6 @@ const RULES_IF_SELECTED: &[Rule] = &[
     groups::dead_letters_would_be_lost,
     groups::group_not_initialized,
     groups::no_settling_group,
-    groups::consumer_may_stall,
     applications::retry_topics,
     applications::still_retried,
     positions::positions_unverified,

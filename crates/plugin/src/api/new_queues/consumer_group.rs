@@ -82,9 +82,6 @@ impl Planner<'_> {
             }
             plan.warnings
                 .extend(new_group_warning(group, "consumer group"));
-            if group.kind == Some(QueueKind::ShareGroupDLQ) && !group.read_committed {
-                plan.warnings.push(isolation_warning(&group.id));
-            }
             let stem = if topics.len() == 1 {
                 group.id.clone()
             } else {
@@ -178,17 +175,6 @@ impl Planner<'_> {
             }
         }
     }
-}
-
-/// This kind of queue changes no config of its group, even with `--read-committed`.
-fn isolation_warning(group: &str) -> String {
-    format!(
-        "Unless share group {group} has share.isolation.level=read_committed, a librdkafka \
-         consumer can stall for minutes on each step of a replay. This queue cannot set that, so \
-         run: kafka-configs.sh --bootstrap-server ... --alter --entity-type groups --entity-name \
-         {} --add-config share.isolation.level=read_committed",
-        shell_quote(group)
-    )
 }
 
 fn add_format_change(queue: &QueueView, detected: Result<Detected, String>, plan: &mut Plan) {

@@ -1,8 +1,7 @@
 //! Plans the queue of a share group.
 
 use super::{
-    CoveredGroup, Isolation, Names, Plan, Planner, Settings, check_group, full_name, names,
-    new_group_warning,
+    CoveredGroup, Names, Plan, Planner, Settings, check_group, full_name, names, new_group_warning,
 };
 use crate::args::Retention;
 use redrive_api::dlq_query::DiscoveredGroup;
@@ -75,12 +74,7 @@ impl Planner<'_> {
         // Copies need a larger size limit than an existing topic may have.
         let copy_records =
             !self.args.no_copy_records && (group.configured_topic.is_none() || group.copy_records);
-        let isolation = match group.kind {
-            _ if self.args.read_committed => Isolation::Set,
-            None if !group.isolation_is_set => Isolation::Set,
-            _ if group.read_committed => Isolation::AlreadyReadCommitted,
-            _ => Isolation::Kept,
-        };
+        let read_committed = self.args.read_committed;
 
         let mut spec = json!({"topic": {"create": "Always"}, "copyRecords": copy_records});
         // The default could be shorter than the retention of a topic that already holds dead
@@ -101,7 +95,7 @@ impl Planner<'_> {
         if self.template.provisioner != Provisioner::default() {
             spec["topic"]["provisioner"] = json!(self.template.provisioner);
         }
-        if isolation == Isolation::Set {
+        if read_committed {
             spec["groupConfig"] = json!({"share.isolation.level": "read_committed"});
         }
 
@@ -129,7 +123,7 @@ impl Planner<'_> {
             topic,
             Settings::Share {
                 copy_records,
-                isolation,
+                read_committed,
                 retention,
             },
             spec,

@@ -27,18 +27,16 @@ fn plan(words: &str, groups: Value) -> Plan {
 }
 
 #[test]
-fn only_a_flag_changes_the_isolation_of_a_live_group() {
+fn only_a_flag_sets_the_isolation_level() {
     for (words, kind, is_set) in [
-        ("a", json!(null), true),
+        ("a", json!(null), false),
+        ("a --read-committed", json!(null), true),
         ("a", json!("ShareGroupDLQ"), false),
         ("a --read-committed", json!("ShareGroupDLQ"), true),
     ] {
         let spec = &plan(words, json!([{"id": "a", "kind": kind}])).queues[0].manifest["spec"];
-        assert_eq!(
-            spec["groupConfig"]["share.isolation.level"] == "read_committed",
-            is_set,
-            "{words} {kind}"
-        );
+        let expected = is_set.then(|| json!({"share.isolation.level": "read_committed"}));
+        assert_eq!(spec.get("groupConfig"), expected.as_ref(), "{words} {kind}");
         assert_eq!(spec["copyRecords"], true);
         assert_eq!(spec["topic"]["config"]["retention.ms"], "2592000000");
     }
@@ -83,15 +81,6 @@ fn topic_shows_who_writes_the_dead_letters_of_a_share_group() {
             "{words} {topics}"
         );
     }
-}
-
-#[test]
-fn isolation_that_was_set_for_a_new_group_is_kept() {
-    assert_eq!(
-        plan("a", json!([{"id": "a", "isolationIsSet": true}])).queues[0].manifest["spec"]
-            .get("groupConfig"),
-        None
-    );
 }
 
 #[test]

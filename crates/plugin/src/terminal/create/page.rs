@@ -3,7 +3,7 @@
 use super::mapping;
 use crate::api::{
     Cluster, QueueView,
-    new_queues::{CoveredGroup, FormatChange, Isolation, NewQueue, Plan, Settings},
+    new_queues::{CoveredGroup, FormatChange, NewQueue, Plan, Settings},
 };
 use crate::args::{CreateArgs, distinct};
 use crate::failure::Failure;
@@ -157,7 +157,7 @@ fn settings(queue: &NewQueue) -> String {
         Settings::Consumer(format) => settings.push(format!("format {format}")),
         Settings::Share {
             copy_records,
-            isolation,
+            read_committed,
             retention,
         } => {
             settings.push(
@@ -168,7 +168,7 @@ fn settings(queue: &NewQueue) -> String {
                 }
                 .into(),
             );
-            if isolation == Isolation::Set {
+            if read_committed {
                 settings.push("read_committed".into());
             }
             settings.extend(retention.map(|retention| format!("retention {retention}")));
@@ -186,40 +186,25 @@ fn settings(queue: &NewQueue) -> String {
 }
 
 fn add_effects(page: &mut Page, plan: &Plan) {
-    let share_settings = plan.queues.iter().filter_map(|queue| match queue.settings {
-        Settings::Share {
-            copy_records,
-            isolation,
-            ..
-        } => Some((copy_records, isolation)),
+    let copies = plan.queues.iter().filter_map(|queue| match queue.settings {
+        Settings::Share { copy_records, .. } => Some(copy_records),
         Settings::Consumer(_) => None,
     });
-    let share_settings: Vec<_> = share_settings.collect();
-    if !share_settings.is_empty() {
+    let share_copies: Vec<_> = copies.collect();
+    if !share_copies.is_empty() {
         page.text(
             "For a share group, Redrive creates the topic and sends the group's future failures \
              there.",
         );
     }
-    if share_settings.iter().any(|(copy_records, _)| *copy_records) {
+    if share_copies.contains(&true) {
         page.text(
             "With copyRecords, a dead letter holds the message's key and value. To omit them, add \
              --no-copy-records.",
         );
     }
-    if share_settings.len() < plan.queues.len() {
+    if share_copies.len() < plan.queues.len() {
         page.text("If the application writes the topic, Redrive only reads it.");
-    }
-    if share_settings
-        .iter()
-        .any(|(_, isolation)| *isolation == Isolation::Kept)
-    {
-        page.text(
-            "Existing share groups keep their isolation level. Without read_committed, some \
-             consumers stall on a replay. To set it, which also hides other producers' \
-             uncommitted records, add --read-committed now, or later set \
-             share.isolation.level in the queue's spec.groupConfig.",
-        );
     }
 }
 

@@ -141,48 +141,6 @@ fn loss_cause<'c>(
     }
 }
 
-/// Some clients mishandle a transaction marker that they fetch on its own, which is usual under
-/// `read_uncommitted`. They can only be recognized by their default client IDs.
-pub(super) fn consumer_may_stall(input: &RuleInput<'_>) -> Vec<Finding> {
-    let Some(info) = input
-        .settling_group
-        .and_then(|group| input.observed.groups.get(group))
-    else {
-        return Vec::new();
-    };
-    if info.configs.value(crate::kafka::config::ISOLATION_LEVEL) == Some("read_committed") {
-        return Vec::new();
-    }
-    let has_client = |prefix: &str| {
-        info.share
-            .iter()
-            .flat_map(|share| &share.members)
-            .any(|member| member.client_id.starts_with(prefix))
-    };
-    let cause = if has_client("console-share-consumer") {
-        "Kafka's console share consumer is in the group, and would stall after the first step"
-            .to_owned()
-    } else if has_client("rdkafka") {
-        format!(
-            "a librdkafka consumer is in the group, and does not acknowledge a replay's \
-             transaction markers. Each marker can delay the replay, and stall a busy partition, \
-             for {} s (delivery limit x lock duration)",
-            input.policy.redelivery_time / 1000
-        )
-    } else {
-        return Vec::new();
-    };
-    let message = format!(
-        "{cause}; first set share.isolation.level: read_committed {}",
-        where_to_configure(input)
-    );
-    vec![Finding::new(
-        ProblemKind::ConsumerMayStall,
-        input.observed.scan.messages,
-        message,
-    )]
-}
-
 /// A group that starts at the latest offset skips messages sent before its first fetch.
 pub(super) fn group_not_initialized(input: &RuleInput<'_>) -> Vec<Finding> {
     let Some(group) = input.settling_group else {

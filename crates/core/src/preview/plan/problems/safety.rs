@@ -100,7 +100,7 @@ pub(super) fn not_fenceable(input: &RuleInput<'_>) -> Vec<Finding> {
     if let Some(disabled) = brokers(Verification::Off) {
         return vec![to_problem(format!(
             "transaction.partition.verification.enable is off on broker {disabled}, so a delayed \
-             write from a stopped operator could duplicate messages; set it to true"
+             write from a stopped operator could corrupt the ledger; set it to true"
         ))];
     }
     let Some(hidden) = brokers(Verification::Hidden) else {
@@ -109,7 +109,7 @@ pub(super) fn not_fenceable(input: &RuleInput<'_>) -> Vec<Finding> {
     let message = format!(
         "broker {hidden} does not reveal transaction.partition.verification.enable, which is on \
          by default; if it was turned off, a delayed write from a stopped operator could \
-         duplicate messages"
+         corrupt the ledger"
     );
     vec![Finding::new(
         ProblemKind::FencingUnverified,
