@@ -5,7 +5,7 @@ use crate::plugin::user::{User, assert_contains};
 use crate::support::acls::Acl;
 use crate::support::proxy::{Gate, PRODUCE, Side};
 use crate::support::secured::{PASSWORD, USER};
-use crate::support::{Kafka, KafkaOptions, KafkaVersion, Operator, Scenario, message};
+use crate::support::{Kafka, KafkaOptions, KafkaVersion, Operator, Scenario, message, until};
 use redrive::kafka::admin::{Admin, ConfigNames};
 use redrive::ledger::{Ledger, LedgerSpec};
 use serde_json::json;
@@ -132,9 +132,9 @@ async fn kafka_3_6_with_hosted_limits_replays_envelopes_in_three_commands() {
 }
 
 /// The first operator crashes with a record on its way, which arrives after the successor has taken
-/// over.
+/// over. The successor must not send that message again.
 #[tokio::test]
-async fn kafka_3_6_fences_a_crashed_operator() {
+async fn kafka_3_6_delivers_the_late_record_of_a_crashed_operator_once() {
     let name = "fenced";
     let kafka = Kafka::dedicated(KafkaOptions {
         version: KafkaVersion::V3_6,
@@ -177,7 +177,10 @@ async fn kafka_3_6_fences_a_crashed_operator() {
     scenario.operator = Operator::start(name, &[]).await;
     let (reason, status) = scenario.until_finished("all").await;
     assert_eq!(reason, "Interrupted", "{}", message(&status));
+    assert_eq!(status.progress.expect("the counts").uncertain, 1);
     held.release();
+    let read = || scenario.clients.read(&queue, "read_committed");
+    until("the late record", read, |records| records.len() > 40).await;
 
     user.run("rest all --yes", 0).await;
     service.until_processed_once("python").await;
@@ -185,7 +188,7 @@ async fn kafka_3_6_fences_a_crashed_operator() {
     assert_eq!(
         records.len(),
         40 + service.failures("python"),
-        "the late write was refused"
+        "the uncertain message was not sent again"
     );
 }
 

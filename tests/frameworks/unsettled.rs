@@ -103,7 +103,7 @@ async fn reset_without_a_queue(name: &str, deletes_replay: bool) {
     base.clients
         .request("stopConsumer", json!({"name": name}))
         .await;
-    commit(&scenario, name, name, 5).await;
+    commit(&scenario, name, name, 4).await;
     start_consumer(&scenario, name, name).await;
     scenario.apply_queue(json!({})).await;
     until_counts(&scenario, [3, 0, 1]).await;

@@ -25,10 +25,7 @@ impl Billing {
     async fn start(name: &str, kind: &str, bugs: [&str; 2]) -> Self {
         let scenario = GroupScenario::start(name).await;
         if kind != "consumer" {
-            scenario
-                .base
-                .apply_dlq(json!({"groupConfig": {"share.isolation.level": "read_committed"}}))
-                .await;
+            scenario.base.apply_dlq(json!({})).await;
             scenario.base.until_dlq("Ready", "True").await;
         } else {
             scenario.apply_queue(json!({})).await;

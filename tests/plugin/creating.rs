@@ -91,7 +91,7 @@ async fn one_command_covers_a_cluster() {
     let mut terminal = user.run_on_terminal(&format!("create orders {bootstrap}"));
     assert_contains(
         &terminal.wait_for("Create 1 queue? [y/N]").await,
-        &["orders orders dlq.orders copyRecords", "--read-committed"],
+        &["orders orders dlq.orders copyRecords, retention 30d"],
     );
     terminal.press("y\n");
     assert_contains(&terminal.wait_for_exit(0).await, &["Ready: 1 of 1."]);
@@ -123,8 +123,12 @@ async fn one_command_covers_a_cluster() {
     })
     .await;
     user.run("create refunds --dry-run=server", 0).await;
-    user.expect_output("create refunds --yes", 0, &["Created 1 queue."])
-        .await;
+    user.expect_output(
+        "create refunds --read-committed --yes",
+        0,
+        &["Created 1 queue."],
+    )
+    .await;
     assert_eq!(
         spec(&user, "sgdlq/refunds").await["groupConfig"]["share.isolation.level"],
         "read_committed"

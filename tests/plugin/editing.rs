@@ -3,7 +3,7 @@
 use super::user::{User, assert_contains, suggested_command};
 use crate::query::confidentiality::is_in_etcd;
 use crate::support::proxy::{Gate, PRODUCE, Side};
-use crate::support::{Cluster, Kafka, Operator, Scenario, accept, base64, reject};
+use crate::support::{Cluster, Kafka, Operator, Scenario, accept, base64, reject, until};
 use serde_json::json;
 
 const TRUNCATED: &str = r#"{"order": 7, "iban": "CH93"#;
@@ -129,7 +129,7 @@ async fn truncated_message_is_repaired_without_exposing_its_value() {
     );
     let ledger = ledger.expect("the ledger is JSON");
     assert!(
-        ledger.contains(r#"{"v":5,"kind":"start""#),
+        ledger.contains(r#"{"v":6,"kind":"start""#),
         "an older operator must refuse the entry: {ledger}"
     );
     assert!(is_in_etcd("sealedValue").await);
@@ -243,7 +243,7 @@ async fn change_of_leader_sends_an_edit_once_or_not_at_all() {
         [("{}".to_owned(), true)]
     );
 
-    let contains = vec![scenario.ledger(), "\"kind\":\"outcome\"".into()];
+    let contains = vec![name.into(), "redrive.replayed_from".into()];
     let held = scenario.kafka.proxy.hold(Gate {
         api: PRODUCE,
         contains,
@@ -256,6 +256,10 @@ async fn change_of_leader_sends_an_edit_once_or_not_at_all() {
     scenario.operator.until_exited().await;
     scenario.operator = start_operator(name).await;
     uncertain.wait_for_exit(5).await;
-    assert_eq!(replayed(&scenario, "read_committed").await.len(), 1);
-    assert_eq!(replayed(&scenario, "read_uncommitted").await.len(), 2);
+    assert_eq!(replayed(&scenario, "read_uncommitted").await.len(), 1);
+
+    held.release();
+    let read = || replayed(&scenario, "read_committed");
+    let values = until("the late record", read, |values| values.len() > 1).await;
+    assert_eq!(values, vec![("{}".to_owned(), true); 2]);
 }

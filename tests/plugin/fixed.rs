@@ -21,7 +21,6 @@ impl Service {
         let base = &scenario.base;
         let is_share_group = name == base.name;
         if is_share_group {
-            spec["groupConfig"] = json!({"share.isolation.level": "read_committed"});
             base.apply_dlq(spec).await;
             base.until_dlq("Ready", "True").await;
         } else {

@@ -248,8 +248,8 @@ async fn newer_and_lost_messages_are_counted() {
         &["Done: 12 processed. 7 other messages are still open."],
     );
 
-    // The seven newer messages are at offsets 23 to 29, after a transaction marker.
-    delete_source_records(&scenario, 26).await;
+    // The seven newer messages are at offsets 22 to 28, after the ten replayed ones.
+    delete_source_records(&scenario, 25).await;
     let has_lost = |output: &String| contains_phrase(output, "3 messages are lost");
     let queue = until(
         "the lost messages",

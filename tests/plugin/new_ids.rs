@@ -11,8 +11,7 @@ const WARNING: &str = "defeats checks for duplicates";
 async fn every_replayed_message_is_handled_once() {
     let name = "kr-new-ids";
     let scenario = Scenario::start(name).await;
-    let isolation = json!({"share.isolation.level": "read_committed"});
-    scenario.apply_dlq(json!({"groupConfig": isolation})).await;
+    scenario.apply_dlq(json!({})).await;
     scenario.until_dlq("Ready", "True").await;
     let arguments = [&*scenario.kafka.direct(), name];
     let service = Python::start("confluent-kafka", "deduplicating_service.py", &arguments);

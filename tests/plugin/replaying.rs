@@ -627,22 +627,6 @@ async fn rest_keeps_source_topics_and_distinguishes_embedded_payloads() {
 #[tokio::test]
 async fn uncertain_messages_are_reported_until_sent_or_dismissed() {
     let (scenario, user) = set_up("kr-crash", 12).await;
-    scenario
-        .apply_dlq(json!({"groupConfig": {"share.isolation.level": "read_committed"}}))
-        .await;
-    let generation = async || {
-        scenario
-            .until_dlq("Ready", "True")
-            .await
-            .status
-            .and_then(|status| status.observed_generation)
-    };
-    until(
-        "the isolation level to be applied",
-        generation,
-        |generation| *generation == Some(2),
-    )
-    .await;
     scenario.crash_before_first_commit("cut", json!({})).await;
     let _successor = Operator::start(&scenario.namespace, &[]).await;
     assert_eq!(scenario.until_finished("cut").await.0, "Interrupted");
@@ -666,8 +650,8 @@ async fn uncertain_messages_are_reported_until_sent_or_dismissed() {
         "message kr-crash 0@0",
         0,
         &[
-            "Interrupted while sending to kr-crash",
-            "did not receive that record",
+            "Interrupted while sending",
+            "may or may not have been delivered",
         ],
     )
     .await;
@@ -719,12 +703,12 @@ async fn uncertain_messages_are_reported_until_sent_or_dismissed() {
         &["A SECOND TIME"],
     )
     .await;
-    let committed = scenario
+    let records = scenario
         .clients
-        .read(&scenario.name, "read_committed")
+        .read(&scenario.name, "read_uncommitted")
         .await;
     assert_eq!(
-        committed
+        records
             .iter()
             .filter(|record| record.header("redrive.replay").is_some())
             .count(),

@@ -115,7 +115,7 @@ async fn assert_one_truth(namespace: &str, kind: ClientKind) {
             dashboard.page(&fragment)
         )
     };
-    // If a batch's transaction stays open for two seconds, a screen says that it has no count.
+    // If a ledger transaction stays open for two seconds, a screen says that it has no count.
     let has_counts = |(show, _, page): &(String, String, String)| {
         !contains_phrase(show, "Replay states are unknown") && !page.contains("Open count unknown")
     };

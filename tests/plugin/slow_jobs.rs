@@ -52,9 +52,8 @@ async fn job_that_outlasts_its_lock_may_have_been_done() {
         result.contains("may have run more than once") && result.contains("slow jobs"),
         "{result}"
     );
-    assert!(!result.contains("read_committed"), "{result}");
 
-    // The watch after the run rewrites the report on which that advice depends.
+    // The watch after the run rewrites the report, and must keep the isolation level.
     scenario.clients.change_rules(name, accept()).await;
     let replay = scenario
         .until_replay("try", "the end of the watch", |status| {

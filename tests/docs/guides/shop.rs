@@ -93,7 +93,6 @@ impl GuideShop {
         let spec = json!({
             "copyRecords": true,
             "topic": {"config": {"retention.ms": "2592000000"}},
-            "groupConfig": {"share.isolation.level": "read_committed"},
         });
         self.scenario.apply_dlq(spec).await;
         self.scenario.until_dlq("Ready", "True").await;

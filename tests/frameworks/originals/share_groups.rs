@@ -8,20 +8,19 @@ use crate::support::{
 };
 use serde_json::json;
 
-/// What `create` advises.
-const READ_COMMITTED: (&str, &str) = ("share.isolation.level", "read_committed");
-/// Without that, librdkafka holds each transaction marker for five locks.
-const SHORT_LOCK: (&str, &str) = ("share.record.lock.duration.ms", "3000");
+const DEFAULT_LOCK: &str = "30000";
+/// A preview may wait for one lock.
+const SHORT_LOCK: &str = "3000";
 
 /// Returns a service whose orders have failed, with the queue that `create` makes for its group.
 async fn start(
     kafka: &'static Kafka,
     name: &str,
     style: &str,
-    (config, value): (&str, &str),
+    lock_millis: &str,
 ) -> ParsingScenario {
     let scenario = GroupScenario::start_on(kafka, name).await;
-    let configs = json!({"share.auto.offset.reset": "earliest", config: value});
+    let configs = json!({"share.auto.offset.reset": "earliest", "share.record.lock.duration.ms": lock_millis});
     scenario
         .base
         .clients
@@ -45,8 +44,8 @@ async fn start(
     shop
 }
 
-async fn incident(kafka: &'static Kafka, name: &str, config: (&str, &str)) {
-    let shop = start(kafka, name, "share", config).await;
+async fn incident(kafka: &'static Kafka, name: &str, lock_millis: &str) {
+    let shop = start(kafka, name, "share", lock_millis).await;
     shop.user
         .expect_output(&format!("why {name}"), 0, &[".iban == null"])
         .await;
@@ -60,14 +59,14 @@ async fn incident(kafka: &'static Kafka, name: &str, config: (&str, &str)) {
 
 #[tokio::test]
 async fn implicit_consumer_gets_every_message_once() {
-    incident(Kafka::shared().await, "own-share", READ_COMMITTED).await;
+    incident(Kafka::shared().await, "own-share", DEFAULT_LOCK).await;
 }
 
 #[tokio::test]
 async fn create_corrects_a_mapping_that_parses_but_names_other_records() {
     let name = "own-swapped";
     let kafka = Kafka::shared().await;
-    let shop = start(kafka, name, "share-position", READ_COMMITTED).await;
+    let shop = start(kafka, name, "share-position", DEFAULT_LOCK).await;
     let check = format!("create {name} --dead-letter-topic {name}-dlt");
     let correct = shop.user.run(&check, 0).await;
     assert_contains(&correct, &["which stays as it is"]);
@@ -155,8 +154,7 @@ async fn failure_into_the_queue_of_the_brokers_stops_the_replay() {
 async fn failure_into_the_queue_of_the_application_stops_the_replay() {
     let name = "own-from-brokers";
     let base = Scenario::start(name).await;
-    base.apply_dlq(json!({"groupConfig": {READ_COMMITTED.0: READ_COMMITTED.1}}))
-        .await;
+    base.apply_dlq(json!({})).await;
     base.until_dlq("Ready", "True").await;
     let records = [3, 10].map(|id| super::record(id, &format!("k{id}")));
     base.clients

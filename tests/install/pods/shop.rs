@@ -194,8 +194,8 @@ impl Shop {
         );
     }
 
-    /// Finishes the first replay after a crash. If the crash aborted a transaction, the replay must
-    /// report `Unsettled`.
+    /// Finishes the first replay after a crash. If the crash left messages uncertain, the replay
+    /// must report `Unsettled`.
     pub async fn assert_completes_after_crash(&self) {
         let status = self.run_to_completion().await;
         let expected = if status.uncertain.is_empty() {
@@ -222,31 +222,36 @@ impl Shop {
         status
     }
 
-    /// Asserts that every message was replayed once, and that the statuses list exactly the
-    /// committed ones as sent.
+    /// Asserts that the statuses list every message as sent or uncertain, that each sent one was
+    /// replayed once, and each uncertain one at most once.
     pub async fn assert_replayed_once(&self) {
+        let ids = self.replayed_headers("read_uncommitted", "app.id").await;
         let mut expected: Vec<_> = (0..MESSAGES).map(|number| format!("id-{number}")).collect();
         expected.sort();
-        assert_eq!(
-            self.replayed_headers("read_uncommitted", "app.id").await,
-            expected
-        );
+        expected.retain(|id| ids.binary_search(id).is_ok());
+        assert_eq!(ids, expected);
+
         let replays = self
             .replays
             .list(&Default::default())
             .await
             .expect("the replays");
-        let sent: Vec<_> = replays
-            .into_iter()
-            .filter_map(|replay| replay.status)
-            .flat_map(|status| status.sent)
-            .collect();
-        let sent = dead_letter_headers(&format!("dlq.{}", self.name), &[&sent]);
-        assert_eq!(
-            self.replayed_headers("read_committed", "redrive.dead_letter")
-                .await,
-            sent
-        );
+        let (mut sent, mut uncertain) = (Vec::new(), Vec::new());
+        for status in replays.into_iter().filter_map(|replay| replay.status) {
+            sent.extend(status.sent);
+            uncertain.extend(status.uncertain);
+        }
+        let topic = format!("dlq.{}", self.name);
+        let sent = dead_letter_headers(&topic, &[&sent]);
+        let uncertain = dead_letter_headers(&topic, &[&uncertain]);
+        assert_eq!(sent.len() + uncertain.len(), MESSAGES);
+
+        let mut received = self
+            .replayed_headers("read_committed", "redrive.dead_letter")
+            .await;
+        assert_eq!(received.len(), ids.len(), "no record was aborted");
+        received.retain(|dead_letter| !uncertain.contains(dead_letter));
+        assert_eq!(received, sent);
     }
 
     /// Returns the value of `header` in each replayed record, sorted.

@@ -288,11 +288,13 @@ async fn message_that_the_broker_rejects_is_parked_and_the_run_goes_on() {
     )
     .await;
     let base = &outage.scenario.base;
+    // This holds the large message's intent. Holding its record could cause a retry, whose
+    // rejection would not be definite.
     let held = base.kafka.proxy.hold_with_retries(gate(
         PRODUCE,
-        1,
+        2,
         Side::Request,
-        &[&base.ledger(), &large[..100]],
+        &[&base.ledger(), "\"producer_id\""],
     ));
     outage.application.set(Behavior::Works);
     outage
@@ -335,11 +337,12 @@ async fn message_that_the_broker_rejects_is_parked_and_the_run_goes_on() {
 async fn message_that_a_crash_interrupts_is_retried_only_with_retry_unconfirmed() {
     let outage = Outage::start("auto-crash", &[("a", "interrupted"), ("b", "next")]).await;
     let base = &outage.scenario.base;
+    // The request never arrives, which the next operator cannot know.
     let held = base.kafka.proxy.hold(gate(
         PRODUCE,
         1,
-        Side::Response,
-        &[&base.ledger(), "redrive.dead_letter"],
+        Side::Request,
+        &[&base.name, "redrive.dead_letter"],
     ));
     outage.application.set(Behavior::Works);
     outage.enable(60).await;
@@ -348,7 +351,6 @@ async fn message_that_a_crash_interrupts_is_retried_only_with_retry_unconfirmed(
     base.operator.until_exited().await;
     let _next = Operator::start(&base.name, &[]).await;
     outage.until_idle(0).await;
-    held.release();
     assert_eq!(outage.application.processed(), ["next"]);
 
     outage
