@@ -43,6 +43,7 @@ pub use self::requests::{DlqState, Requests};
 use self::send::route::LimitsByTopic;
 pub use self::send::route::{DEFAULT_MAX_MESSAGE_BYTES, Route, TargetPartitions};
 use self::settle::returns::SentIndex;
+use self::settle::sampler::WatchError;
 use self::settle::unconfirmed::UnconfirmedMessages;
 use self::state::{Ending, Phase};
 use self::steps::ActiveSteps;
@@ -113,7 +114,7 @@ struct Run {
     account: Account,
     /// The target offset of every sent message.
     index: SentIndex,
-    /// The targets' size limits, as of the last time ownership was acquired.
+    /// The targets' size limits, as of the last claim or rejected record.
     limits: LimitsByTopic,
     /// `None` until ownership is acquired, and again after an error that may have left an intent
     /// open. So between two batches, an owner has nothing in flight.
@@ -263,6 +264,11 @@ impl Run {
             return Err(OwnershipError::NotOwner.into());
         };
         self.owner = Some(owner.record(entries).await?.0);
+        Ok(())
+    }
+
+    async fn fetch_limits(&mut self) -> Result<(), WatchError> {
+        self.limits = LimitsByTopic::fetch(&self.job.queue.admin, &self.job.targets()).await?;
         Ok(())
     }
 

@@ -281,6 +281,9 @@ pub struct Intent {
     /// records were in the transaction of their outcome.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub producer_id: Option<i64>,
+    /// The batch's moves, without target offsets.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub planned: Vec<Move>,
     /// The earlier dead letters that are closed by sending these.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub replaces: Vec<Replacement>,
@@ -293,12 +296,13 @@ pub struct Intent {
 }
 
 impl Intent {
-    /// Returns the intent that replaces this one once its other messages are known to be unsent.
+    /// Returns the intent that replaces this one once its messages are known to be sent or unsent.
     pub fn withdrawn(&self) -> Self {
         Self {
             dlq_offsets: PartitionSets::new(),
             targets: Vec::new(),
             producer_id: None,
+            planned: Vec::new(),
             replaces: Vec::new(),
             ..self.clone()
         }
@@ -379,6 +383,9 @@ pub struct Uncertain {
     pub moves: Vec<Move>,
     /// Dead letters whose records could not be located.
     pub unlocated: PartitionSets,
+    /// The intent's planned moves that have any of those, which say what messages they stand for.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub planned: Vec<Move>,
     pub at: i64,
 }
 

@@ -146,16 +146,20 @@ impl Move {
 
     /// Pairs each dead-letter offset with its target offset, in the order of sending.
     pub fn pairs(&self) -> impl Iterator<Item = (i64, i64)> + '_ {
+        self.dead_letters_in_order().zip(self.target_offsets.iter())
+    }
+
+    /// Returns the dead-letter offsets in the order of sending.
+    pub fn dead_letters_in_order(&self) -> impl Iterator<Item = i64> + '_ {
         let mut ascending = self.dlq_offsets.iter();
         let mut order = self.dlq_order.iter();
-        let dlq_offsets = std::iter::from_fn(move || {
+        std::iter::from_fn(move || {
             if self.dlq_order.is_empty() {
                 ascending.next()
             } else {
                 self.dlq_offsets.nth((*order.next()?).into())
             }
-        });
-        dlq_offsets.zip(self.target_offsets.iter())
+        })
     }
 
     /// Appends `later` to the last of `moves` along the same route, so that memory does not grow

@@ -235,6 +235,9 @@ impl ReplayHistory {
     /// takes far less memory.
     fn add_end(&mut self, end: End) {
         self.end = Some(end);
+        if let Some(intent) = &mut self.intent {
+            intent.planned = Vec::new();
+        }
         let mut outcomes = std::mem::take(&mut self.outcomes).into_iter();
         let Some(mut merged_outcome) = outcomes.next() else {
             return;
@@ -387,7 +390,11 @@ impl ReplayHistory {
     /// Returns the source and origin positions of the messages that were sent, are uncertain, or
     /// were dismissed or reopened.
     pub fn messages(&self) -> impl Iterator<Item = (Partition<'_>, &OffsetSet)> {
-        let moves = self.sent_moves().chain(self.uncertain_moves());
+        let planned = self.uncertain.iter().flat_map(|entry| &entry.planned);
+        let moves = self
+            .sent_moves()
+            .chain(self.uncertain_moves())
+            .chain(planned);
         let moves =
             moves.map(|sent| (sent.source_partition(), &sent.source_offsets, &sent.origins));
         let dismissals = self

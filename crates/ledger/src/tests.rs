@@ -193,6 +193,7 @@ fn keys_identify_topic_kind_and_entry() {
         "ID/outcome/u/3/8"
     );
     let uncertain = Uncertain {
+        planned: Vec::new(),
         uid: "u".into(),
         step: 3,
         number: 1,
@@ -216,7 +217,7 @@ fn keys_identify_topic_kind_and_entry() {
 fn value_matches_the_documented_format() {
     let text = String::from_utf8(codec::encode(&claim("pod-1", 4))).unwrap();
     let expected =
-        r#"{"v":5,"kind":"claim","entry":{"operator":"pod-1","installation":"i","term":4,"at":0}}"#;
+        r#"{"v":6,"kind":"claim","entry":{"operator":"pod-1","installation":"i","term":4,"at":0}}"#;
     assert_eq!(text, expected);
 }
 
@@ -270,8 +271,8 @@ fn invalid_record_names_the_cause() {
         decode(&format!("{DLQ}/start/u"), &valid),
         Err(DecodeError::KeyMismatch { .. })
     ));
-    for version in [0, 6, 15, 50] {
-        let unknown = valid.replace("\"v\":5", &format!("\"v\":{version}"));
+    for version in [0, 7, 16, 60] {
+        let unknown = valid.replace("\"v\":6", &format!("\"v\":{version}"));
         assert!(matches!(
             decode(&key, &unknown),
             Err(DecodeError::UnsupportedVersion { found }) if found == version
@@ -321,6 +322,7 @@ fn step_can_be_interrupted_twice() {
     let uncertain = |number, offsets: &str| {
         let unlocated = sets(0, offsets);
         LedgerEntry::Uncertain(Uncertain {
+            planned: Vec::new(),
             uid: "u".into(),
             step: 1,
             number,
@@ -374,6 +376,7 @@ fn intent_is_unresolved_until_sent_or_uncertain() {
     let moves = vec![sent("15-16", "15-16", "117-118", 1)];
     let unlocated = sets(0, "20");
     entries.push(LedgerEntry::Uncertain(Uncertain {
+        planned: Vec::new(),
         uid: "u".into(),
         step: 2,
         number: 0,
@@ -388,8 +391,79 @@ fn intent_is_unresolved_until_sent_or_uncertain() {
 }
 
 #[test]
+fn no_claim_closes_the_intent_of_a_plain_batch() {
+    let plain = Intent {
+        producer_id: Some(7),
+        ..intent("u", 1, "0-9")
+    };
+    let in_doubt = |intent: &Intent, later: Vec<LedgerEntry>| {
+        let begun = [
+            LedgerEntry::Start(start("u", "g")),
+            LedgerEntry::Intent(intent.clone()),
+        ];
+        let history = history(
+            [claim("a", 1)]
+                .into_iter()
+                .chain(begun)
+                .chain(later)
+                .collect(),
+        );
+        (
+            history.in_doubt("g").count(),
+            history.open_intents().count(),
+        )
+    };
+    let outcome = |letters| {
+        LedgerEntry::Outcome(outcome("u", 1, 0, vec![sent(letters, letters, letters, 1)]))
+    };
+
+    assert_eq!(in_doubt(&plain, vec![claim("b", 2)]), (10, 1));
+    assert_eq!(in_doubt(&plain, vec![outcome("0-3")]), (6, 1));
+    assert_eq!(in_doubt(&plain, vec![outcome("0-9")]), (0, 0));
+    assert_eq!(
+        in_doubt(&plain, vec![LedgerEntry::Intent(plain.withdrawn())]),
+        (0, 0)
+    );
+
+    let transactional = intent("u", 1, "0-9");
+    assert_eq!(in_doubt(&transactional, vec![]), (10, 0));
+    assert_eq!(in_doubt(&transactional, vec![claim("b", 2)]), (0, 0));
+}
+
+/// Another dead letter of such a message would otherwise be pending, and be sent unasked.
+#[test]
+fn unlocated_record_puts_its_message_in_doubt() {
+    let uncertain = Uncertain {
+        uid: "u".into(),
+        step: 1,
+        number: 0,
+        moves: Vec::new(),
+        unlocated: sets(0, "0,3"),
+        planned: vec![ordered(&[2, 1, 3, 0], "10-13", "")],
+        at: 3,
+    };
+    let history = history(vec![
+        LedgerEntry::Start(start("u", "g")),
+        LedgerEntry::Uncertain(uncertain),
+    ]);
+
+    let index = ReplayIndex::new(&history, DLQ, "g", None);
+    let latest = |offset| {
+        index
+            .of_record(at(offset))
+            .map(|action| (action.kind, action.attempt))
+    };
+    let interrupted = Some((ActionKind::Interrupted, 1));
+    assert_eq!(
+        [10, 11, 12, 13].map(latest),
+        [None, None, interrupted, interrupted]
+    );
+}
+
+#[test]
 fn unlocated_records_count_for_every_possible_target() {
     let uncertain = Uncertain {
+        planned: Vec::new(),
         uid: "u".into(),
         step: 1,
         number: 0,
@@ -588,6 +662,7 @@ fn index_reports_the_latest_action() {
         LedgerEntry::Start(start("a", "g")),
         LedgerEntry::Outcome(outcome("a", 1, 0, vec![ordered(&[3], "13", "200")])),
         LedgerEntry::Uncertain(Uncertain {
+            planned: Vec::new(),
             uid: "a".into(),
             step: 1,
             number: 0,
@@ -655,7 +730,7 @@ fn lineage_pairs_records_with_origins_and_dead_letters() {
 }
 
 #[test]
-fn entries_are_written_in_format_5_and_read_in_every_format() {
+fn entries_are_written_in_format_6_and_read_in_every_format() {
     let reordered = vec![ordered(&[1, 0], "10-11", "100-101")];
     let checkpoint = Intent {
         settled: Some(Settled {
@@ -672,10 +747,10 @@ fn entries_are_written_in_format_5_and_read_in_every_format() {
         LedgerEntry::Unconfirmed(Unconfirmed::default()),
     ] {
         let written = String::from_utf8(codec::encode(&entry)).unwrap();
-        let rest = written.strip_prefix(r#"{"v":5,"#).expect(&written);
+        let rest = written.strip_prefix(r#"{"v":6,"#).expect(&written);
         // With a space, as in a repaired entry, the value takes the slower path.
         for space in ["", " "] {
-            for version in 1..=5 {
+            for version in 1..=6 {
                 let stored = format!(r#"{{"v":{space}{version},{rest}"#);
                 let read = codec::decode(entry.key(DLQ).as_bytes(), Some(stored.as_bytes()));
                 assert_eq!(read.unwrap(), entry, "{stored}");
@@ -807,12 +882,24 @@ fn any_entry() -> impl Strategy<Value = LedgerEntry> {
                 step,
                 cause: "something changed".into(),
             });
+            let [letter, earlier] = [9, 2].map(|offset| crate::dead_letter::DeadLetterId {
+                partition: 0,
+                offset,
+            });
+            let replacement = crate::Replacement {
+                letter,
+                earlier,
+                topic: TopicId::from_u128(3),
+            };
             LedgerEntry::Intent(Intent {
                 uid,
                 step,
                 size: 9,
                 dlq_offsets,
                 targets,
+                producer_id: (step % 5 > 0).then_some(step.into()),
+                planned: Vec::new(),
+                replaces: Vec::from_iter((step % 7 == 0).then_some(replacement)),
                 settled,
                 invalidation,
                 at: 3,
@@ -858,6 +945,7 @@ fn any_entry() -> impl Strategy<Value = LedgerEntry> {
     let uncertain = (text(), any::<u32>(), vec(any_move(), 0..3), any_sets()).prop_map(
         |(uid, step, moves, unlocated)| {
             LedgerEntry::Uncertain(Uncertain {
+                planned: Vec::new(),
                 uid,
                 step,
                 number: 2,

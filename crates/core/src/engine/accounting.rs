@@ -250,7 +250,7 @@ pub fn next_batch_number(history: &ReplayHistory) -> u32 {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::ledger::{Intent, Settled, Unconfirmed};
+    use crate::ledger::{Intent, Outcome, Settled, Unconfirmed};
 
     fn sets(from: i64, until: i64) -> PartitionSets {
         PartitionSets::from([(0, (from..until).collect())])
@@ -291,6 +291,26 @@ mod tests {
                 ..Default::default()
             })
         );
+    }
+
+    #[test]
+    fn batch_number_is_never_below_the_checkpoint() {
+        let mut history = ReplayHistory::default();
+        history.outcomes = vec![Outcome {
+            batch: 2,
+            ..Outcome::default()
+        }];
+        assert_eq!(next_batch_number(&history), 3);
+
+        let settled = Some(Settled {
+            batches: 5,
+            ..Settled::default()
+        });
+        history.intent = Some(Intent {
+            settled,
+            ..Intent::default()
+        });
+        assert_eq!(next_batch_number(&history), 5);
     }
 
     #[test]

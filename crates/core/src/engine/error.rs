@@ -80,7 +80,6 @@ impl RunError {
             | Self::Batch(BuildBatchError::ReadDeadLetters(ReadDeadLettersError::TopicGone {
                 topic,
             }))
-            | Self::Ownership(OwnershipError::TargetLost { topic })
             | Self::RecordsLost { topic } => Some(topic),
             _ => None,
         }
@@ -143,7 +142,6 @@ fn ownership_action(error: &OwnershipError) -> ErrorAction {
         OwnershipError::OtherInstallation { .. } | OwnershipError::PrefixChanged(_) => {
             ErrorAction::End(Reason::Failed)
         }
-        OwnershipError::TargetLost { .. } => ErrorAction::End(Reason::TargetChanged),
         OwnershipError::Send(error) => match error.rejection() {
             // The broker would reject the same records again.
             Some(Rejection::Topic) => ErrorAction::End(Reason::TargetChanged),
@@ -168,8 +166,7 @@ impl OwnershipError {
             Self::LeaseLost
             | Self::OtherInstallation { .. }
             | Self::PrefixChanged(_)
-            | Self::StaleTerm { .. }
-            | Self::TargetLost { .. } => ErrorKind::Terminal,
+            | Self::StaleTerm { .. } => ErrorKind::Terminal,
         }
     }
 }

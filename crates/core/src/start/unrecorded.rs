@@ -13,6 +13,8 @@ use std::time::Duration;
 const USUAL_BATCH_TIME: Duration = Duration::from_secs(2);
 /// The other queue may be gone or broken, so that nothing recovers its batch.
 const MAX_WAIT: Duration = Duration::from_mins(5);
+/// A new term does not wait again for a batch that has been open for this long.
+const ABANDONED_AFTER: Duration = Duration::from_hours(6);
 
 /// `led_for` is how long this process has held the lease, and so has been able to recover batches.
 pub fn check_recorded(observed: &PreviewObservation, led_for: Duration) -> Result<(), StartError> {
@@ -32,7 +34,7 @@ pub fn check_recorded(observed: &PreviewObservation, led_for: Duration) -> Resul
 
 fn is_awaited(intent_age: Millis, led_for: Duration) -> bool {
     let age = Duration::from_millis(intent_age.try_into().unwrap_or(0));
-    age > USUAL_BATCH_TIME && age.min(led_for) < MAX_WAIT
+    (USUAL_BATCH_TIME..ABANDONED_AFTER).contains(&age) && age.min(led_for) < MAX_WAIT
 }
 
 #[cfg(test)]
@@ -47,6 +49,7 @@ mod tests {
             (301, 900, false),
             (900, 20, true),
             (900, 301, false),
+            (86_400, 20, false),
         ];
         for (age, led_for, expected) in rows {
             let awaited = is_awaited(age * 1000, Duration::from_secs(led_for));

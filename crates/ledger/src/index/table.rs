@@ -147,7 +147,17 @@ impl ActionTable {
         }
         if may_have_sent_to(start, target) {
             for entry in &replay.uncertain {
-                let unlocated = self.without_sent(entry.unlocated.clone(), replay, archived);
+                let mut unlocated = self.without_sent(entry.unlocated.clone(), replay, archived);
+                for planned in entry.planned.iter().filter(|planned| counts(planned)) {
+                    self.add_part(
+                        planned,
+                        &unlocated,
+                        &attempt(planned, ActionKind::Interrupted),
+                    );
+                    unlocated
+                        .partition_mut(planned.dlq_partition)
+                        .subtract(&planned.dlq_offsets);
+                }
                 self.add_dead_letters(&unlocated, &action(ActionKind::Interrupted));
             }
         }
@@ -274,9 +284,9 @@ impl ActionTable {
             .or_default()
             .add(&part, action);
         if let Some(origins) = &sent.origins {
-            let messages = sent.pairs().zip(origins.offsets.iter());
+            let messages = sent.dead_letters_in_order().zip(origins.offsets.iter());
             let offsets = messages
-                .filter(|((dlq_offset, _), _)| part.contains(*dlq_offset))
+                .filter(|(dlq_offset, _)| part.contains(*dlq_offset))
                 .map(|(_, origin)| origin);
             self.add_positions(origins.partition(), &offsets.collect(), action);
         }

@@ -45,6 +45,7 @@ fn replay_entries(
     let action = match kind {
         0 => dismissed(&uid, 0, &dead_letters, &origins),
         2 => LedgerEntry::Uncertain(Uncertain {
+            planned: Vec::new(),
             uid,
             step: 1,
             number: 0,

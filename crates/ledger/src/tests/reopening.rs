@@ -21,6 +21,7 @@ fn entries(uid: &str, step: Step) -> Vec<LedgerEntry> {
         ..Unconfirmed::default()
     };
     let aborted = Uncertain {
+        planned: Vec::new(),
         uid: uid.into(),
         step: 1,
         number: 0,

@@ -45,8 +45,6 @@ pub enum OwnershipError {
     WriteNotVisible,
     #[error("the dead-letter topic has to be claimed again")]
     NotOwner,
-    #[error("topic {topic} was deleted or recreated while messages to it were in flight")]
-    TargetLost { topic: String },
     #[error(transparent)]
     Send(#[from] SendError),
     #[error(transparent)]

@@ -47,7 +47,13 @@ pub async fn close_open_intents(
         let topic = queue.dead_letter_topic_id;
         let group = replay.start.as_ref().map_or("", |start| &start.group);
         entries.extend(uncertain(replay, intent, Vec::new(), search.missing).map(|it| (topic, it)));
-        entries.extend(closing_entries(topic, group, intent, outcome));
+        entries.extend(closing_entries(
+            topic,
+            group,
+            intent,
+            outcome,
+            &PartitionSets::new(),
+        ));
     }
     entries
 }
@@ -129,7 +135,15 @@ fn uncertain(
     if moves.is_empty() && unlocated.is_empty() {
         return None;
     }
+    let has_unlocated =
+        |planned: &&Move| dead_letters([*planned]).intersection(&unlocated).count() > 0;
     Some(LedgerEntry::Uncertain(Uncertain {
+        planned: intent
+            .planned
+            .iter()
+            .filter(has_unlocated)
+            .cloned()
+            .collect(),
         uid: intent.uid.clone(),
         step: intent.step,
         number: replay.uncertain.len() as u32,

@@ -7,7 +7,6 @@ use crate::api::StepVerdict;
 use crate::api::outcome::Reason;
 use crate::engine::dismiss::ActiveDismissal;
 use crate::engine::send::dead_letters::DeadLetterReader;
-use crate::engine::send::route::LimitsByTopic;
 use crate::engine::settle::poll::PollContext;
 use crate::engine::settle::sampler;
 use crate::engine::state::Phase;
@@ -23,16 +22,12 @@ impl Run {
             .progress
             .begin_operation("determining what was already sent");
         self.producer = None;
-        let queue = &self.job.queue;
-        let leadership = &self.job.leadership;
         if self.has_stale_term {
-            Owner::check_term(queue, leadership).await?;
+            Owner::check_term(&self.job.queue, &self.job.leadership).await?;
         }
-        self.limits = LimitsByTopic::fetch(&queue.admin, &self.job.targets())
-            .await
-            .map_err(sampler::WatchError::from)?;
+        self.fetch_limits().await?;
         let (owner, history, previous_claim) =
-            Owner::acquire(queue, leadership, &self.job.ownerships).await?;
+            Owner::acquire(&self.job.queue, &self.job.leadership, &self.job.ownerships).await?;
         let related = RelatedReplays::load(&history, &self.job.start).await;
         let related = related.map_err(OwnershipError::from)?;
         let exclusive = self.job.exclusive().await.map_err(OwnershipError::from)?;

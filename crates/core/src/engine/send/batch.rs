@@ -94,6 +94,15 @@ impl ReplayBatch {
             .collect()
     }
 
+    /// The moves that sending the whole batch would make, without their target offsets.
+    pub fn planned_moves(&self, route: &Route) -> Vec<Move> {
+        let mut moves = MovesBuilder::new(route.topic_ids());
+        for (dead_letter, record) in self.dead_letters.iter().zip(&self.records) {
+            moves.plan(dead_letter, &record.to);
+        }
+        moves.finish()
+    }
+
     /// Makes the messages for which `reason` returns one unsendable.
     pub fn leave_out(
         &mut self,

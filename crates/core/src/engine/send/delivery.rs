@@ -14,7 +14,8 @@ use crate::engine::{Requests, Run, RunError};
 use crate::kafka::connection::Deadline;
 use crate::kafka::offset_set::PartitionSets;
 use crate::kafka::sender::{
-    Delivered, Delivery, IdempotentProducer, OutgoingRecord, Permit, Rejection, SendError,
+    Delivered, Delivery, IdempotentProducer, OutgoingRecord, Permit, Rejection, RequestError,
+    SendError,
 };
 use crate::kafka::task;
 use crate::ledger::{Intent, Move};
@@ -33,12 +34,14 @@ const MAX_ACK_TIMEOUT: Duration = Duration::from_secs(96);
 /// The time for a last retry after a pause, a cancel or SIGTERM.
 const LAST_RETRY_TIMEOUT: Duration = Duration::from_secs(4);
 
-/// A batch whose records are all acknowledged or known to be unwritten.
+/// A batch of which nothing more is sent.
 pub(super) struct SentBatch {
     pub intent: Intent,
     pub moves: Vec<Move>,
     pub skipped: PartitionSets,
-    /// Why the run cannot go straight on.
+    /// The messages that only a recovery can resolve.
+    pub unclear: PartitionSets,
+    /// Why the run cannot go straight on. It is set if any message is unclear.
     pub error: Option<RunError>,
 }
 
@@ -64,10 +67,6 @@ impl Run {
     }
 
     /// Sends a batch whose intent is committed. `remaining` counts the step's messages after it.
-    ///
-    /// # Errors
-    /// Fails if it is unclear whether some records were written. The run then gives up its
-    /// ownership, and recovers the intent when it acquires it again.
     pub(super) async fn deliver(
         &mut self,
         IntendedBatch { messages, intent }: IntendedBatch,
@@ -112,21 +111,17 @@ impl Run {
             steps.builder.consume(size, &unsent);
         }
 
-        let error = result
-            .err()
-            .map(|error| self.judge_error(error, &dead_letters));
-        match error {
-            Some(error) if last.unclear.count() > 0 => {
-                self.owner = None;
-                Err(error)
-            }
-            error => Ok(SentBatch {
-                intent,
-                moves: last.acknowledged,
-                skipped,
-                error: error.or(prepared.err()),
-            }),
-        }
+        let error = match result {
+            Ok(()) => prepared.err(),
+            Err(error) => Some(self.judge_error(error, &dead_letters).await),
+        };
+        Ok(SentBatch {
+            intent,
+            moves: last.acknowledged,
+            skipped,
+            unclear: last.unclear,
+            error,
+        })
     }
 
     /// Notes that the records may be written from now on, for the status and for a recovery.
@@ -285,7 +280,7 @@ impl Run {
 
     /// A broker's rejection is permanent, but does not identify the record. If unsendable messages
     /// may be skipped, the batches shrink until it does. Otherwise sending stops.
-    fn judge_error(
+    async fn judge_error(
         &mut self,
         error: SendError,
         dead_letters: &[Arc<SelectedDeadLetter>],
@@ -297,10 +292,12 @@ impl Run {
                 broker_error,
                 ..
             } if broker_error.is_unknown() => {
-                return OwnershipError::TargetLost {
-                    topic: target.topic,
-                }
-                .into();
+                // The broker may only have stale metadata.
+                let checked =
+                    sampler::check_topics(&self.job.queue.admin, &self.job.route.ids).await;
+                let cause = RequestError::Broker(broker_error);
+                let error = OwnershipError::from(SendError::NotAcknowledged { target, cause });
+                return checked.err().map_or(error.into(), RunError::from);
             }
             SendError::Rejected {
                 records,

@@ -7,6 +7,7 @@ use crate::engine::accounting::dead_letters;
 use crate::engine::settle::targets::{check_sample, sample};
 use crate::engine::steps::ActiveSteps;
 use crate::engine::{Job, Run, RunError};
+use crate::kafka::offset_set::PartitionSets;
 use crate::kafka::{TopicId, TopicPartition};
 use crate::ledger::{Evidence, Intent, IntentTarget, LedgerEntry, Outcome};
 use crate::scan::replaced::Replaced;
@@ -118,6 +119,7 @@ impl Run {
             dlq_offsets: messages.offsets(),
             targets: messages.targets().into_iter().map(target).collect(),
             producer_id: Some(producer_id),
+            planned: messages.planned_moves(&self.job.route),
             replaces: replaced.by(messages.dead_letters.iter().map(|it| it.id())),
             ..steps.checkpoint(&self.job)
         };
@@ -126,13 +128,14 @@ impl Run {
 }
 
 /// Returns the entries that close an intent of the dead-letter topic `topic`, with the topic that
-/// each is about. A message that is neither in the outcome nor recorded as uncertain counts as never
-/// sent afterward.
+/// each is about. It stays open only for the `unclear` messages. Any other that is neither in the
+/// outcome nor recorded as uncertain counts as never sent afterward.
 pub fn closing_entries(
     topic: TopicId,
     group: &str,
     intent: &Intent,
     outcome: Outcome,
+    unclear: &PartitionSets,
 ) -> Vec<(TopicId, LedgerEntry)> {
     let sent = dead_letters(&outcome.moves);
     let mut entries = Vec::new();
@@ -143,7 +146,13 @@ pub fn closing_entries(
 
     let replaced = intent.replaces.iter().filter(|it| it.letter.is_in(&sent));
     entries.extend(Evidence::closing(group, replaced.copied(), now()));
-    if sent.count() < intent.dlq_offsets.count() {
+    if unclear.count() > 0 {
+        let narrowed = Intent {
+            dlq_offsets: unclear.clone(),
+            ..intent.clone()
+        };
+        entries.push((topic, LedgerEntry::Intent(narrowed)));
+    } else if sent.count() < intent.dlq_offsets.count() {
         entries.push((topic, LedgerEntry::Intent(intent.withdrawn())));
     }
     entries

@@ -90,6 +90,21 @@ impl<'a> MovesBuilder<'a> {
         target: &'a TopicPartition,
         offset: i64,
     ) {
+        self.add_message(dead_letter, target)
+            .target_offsets
+            .push(offset);
+    }
+
+    /// Adds a message that has no target offset yet.
+    pub fn plan(&mut self, dead_letter: &'a SelectedDeadLetter, target: &'a TopicPartition) {
+        self.add_message(dead_letter, target);
+    }
+
+    fn add_message(
+        &mut self,
+        dead_letter: &'a SelectedDeadLetter,
+        target: &'a TopicPartition,
+    ) -> &mut OpenMove {
         let SelectedDeadLetter {
             source_id, attempt, ..
         } = dead_letter;
@@ -136,7 +151,7 @@ impl<'a> MovesBuilder<'a> {
         open.dlq_offsets.push(dead_letter.offset);
         open.source_offsets.push(source.offset);
         open.origin_offsets.push(origin.offset);
-        open.target_offsets.push(offset);
+        open
     }
 
     fn intern(&mut self, topic: &'a str, partition: i32) -> InternedPartition {

@@ -13,7 +13,8 @@ use std::collections::BTreeSet;
 
 impl Run {
     /// Closes the batch's intent, and commits the `next` one with it. Fails with the batch's own
-    /// error, if it has one.
+    /// error, if it has one. If some messages are unclear, the run gives up its ownership, and
+    /// recovers them when it acquires it again.
     pub(super) async fn record_outcome(
         &mut self,
         batch: SentBatch,
@@ -28,15 +29,25 @@ impl Run {
             at: now(),
         };
         let topic = self.job.queue.dead_letter_topic_id;
-        let mut entries = closing_entries(topic, &self.job.group, &batch.intent, outcome);
+        let mut entries = closing_entries(
+            topic,
+            &self.job.group,
+            &batch.intent,
+            outcome,
+            &batch.unclear,
+        );
         entries.extend(next.map(|intent| (topic, LedgerEntry::Intent(intent))));
         self.record_for_topics(entries).await?;
         self.note_sent(&batch.moves, &batch.skipped);
+        if batch.unclear.count() > 0 {
+            self.owner = None;
+        }
+        self.account.in_doubt = batch.unclear;
 
         match batch.error {
-            // The next owner reads the targets' limits again, which may identify the record.
+            // The targets' current limits may identify the record.
             Some(RunError::RecordRejected) => {
-                self.owner = None;
+                self.fetch_limits().await?;
                 Err(RunError::RecordRejected)
             }
             Some(error) => Err(error),
@@ -48,7 +59,6 @@ impl Run {
     }
 
     fn note_sent(&mut self, moves: &[Move], skipped: &PartitionSets) {
-        self.account.in_doubt = PartitionSets::new();
         for sent_move in moves {
             self.account.add_sent(sent_move);
             self.index.add(sent_move);
