@@ -1,6 +1,8 @@
 //! Kafka 4.4 stalls a `read_committed` share group at a run of aborted records as long as its
-//! record lock limit, so an interrupted replay must leave a shorter run.
+//! record lock limit. An application's producer can leave such a run, but an interrupted replay
+//! must not.
 
+use super::helpers::send_counts;
 use crate::support::proxy::{Gate, PRODUCE, Side};
 use crate::support::{Operator, Scenario, ScenarioOptions, accept, message, until};
 use serde_json::{Value, json};
@@ -24,10 +26,17 @@ async fn set_up(name: &str, count: usize, group_config: Value) -> Scenario {
     scenario
 }
 
-/// Kills two operators in a row, each with a full batch written but not committed. A third operator
-/// sends the rest.
-async fn crash_twice_and_finish(name: &str, count: usize, group_config: Value) {
-    let scenario = set_up(name, count, group_config).await;
+/// The first operator is killed before it records a batch that exceeds the lock limit, and the
+/// second before it records what it has recovered.
+#[tokio::test]
+async fn two_crashes_do_not_stall_a_group_with_few_locks() {
+    let name = "aborts-few-locks";
+    let scenario = set_up(
+        name,
+        300,
+        json!({"share.partition.max.record.locks": "100"}),
+    )
+    .await;
     let outcome_write = || Gate {
         api: PRODUCE,
         contains: vec![scenario.ledger(), "outcome/".into()],
@@ -47,33 +56,17 @@ async fn crash_twice_and_finish(name: &str, count: usize, group_config: Value) {
     operator.until_exited().await;
     let _third = Operator::start(name, &[]).await;
 
-    let (_, status) = scenario.until_finished("killed").await;
-    let progress = status.progress.clone().unwrap_or_default();
-    assert!(
-        progress.uncertain > 0 && progress.sent > 0,
-        "{}",
-        message(&status)
-    );
+    let (reason, status) = scenario.until_finished("killed").await;
     assert_eq!(
-        (progress.settled, progress.sent + progress.uncertain),
-        (progress.sent, count as i64),
+        (reason.as_str(), send_counts(&status)),
+        ("AllSettled", (300, 0, 0)),
         "{}",
         message(&status)
     );
+    assert_eq!(scenario.clients.accepted(name).await.len(), 300);
     scenario
         .assert_status_matches_kafka("killed", &status)
         .await;
-}
-
-#[tokio::test]
-async fn two_crashes_do_not_stall_a_read_committed_group() {
-    crash_twice_and_finish("aborts-default", 2500, json!({})).await;
-}
-
-#[tokio::test]
-async fn two_crashes_do_not_stall_a_group_with_few_locks() {
-    let config = json!({"share.partition.max.record.locks": "100"});
-    crash_twice_and_finish("aborts-few-locks", 300, config).await;
 }
 
 #[tokio::test]

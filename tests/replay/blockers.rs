@@ -1,6 +1,6 @@
 //! What keeps messages from being sent: other groups on the target, missing ACLs and broker limits.
 
-use super::helpers::{replay_spec, sent_count};
+use super::helpers::{replay_spec, send_counts, sent_count};
 use crate::support::{
     Kafka, KafkaOptions, Scenario, accept, base64, dead_letter_headers, message, reject, until,
 };
@@ -266,8 +266,8 @@ async fn rejected_record_does_not_count_as_sent() {
     scenario.start_consumer(accept()).await;
     let (reason, status) = scenario.until_finished("try").await;
     assert_eq!(
-        (reason.as_str(), sent_count(&status)),
-        ("Failed", 10),
+        (reason.as_str(), send_counts(&status)),
+        ("Failed", (10, 0, 20)),
         "{}",
         message(&status)
     );
@@ -290,10 +290,6 @@ async fn rejected_record_does_not_count_as_sent() {
         .await;
     let (reason, again) = scenario.until_finished("again").await;
     assert_eq!(reason, "AllSettled", "{}", message(&again));
-    let uncertain = status
-        .progress
-        .as_ref()
-        .map_or(0, |progress| progress.uncertain);
-    assert_eq!(sent_count(&again), 30 - sent_count(&status) - uncertain);
+    assert_eq!(sent_count(&again), 20);
     scenario.assert_status_matches_kafka("again", &again).await;
 }

@@ -1,8 +1,9 @@
 //! Several operators that all believe they hold the lease are killed, stopped and resumed at
-//! random, over slow connections. Only Kafka's producer fencing prevents duplicates.
+//! random, over slow connections. Only the fencing of the ledger's producer prevents duplicates.
 //!
 //! The test prints its seed. Set `REDRIVE_SEED` to repeat the same random choices.
 
+use super::helpers::assert_no_duplicates;
 use crate::support::{
     ApiGate, Cluster, Kafka, KafkaOptions, Operator, Scenario, SeededRng, accept,
     dead_letter_headers, until,
@@ -106,27 +107,16 @@ impl Chaos {
 /// match.
 async fn difference(scenario: &Scenario, dlq: &str, replay: &str) -> Option<String> {
     let status = scenario.replay(replay).await.status.expect("a status");
-    let mut differences = String::new();
-    for (isolation, lists) in [
-        ("read_committed", vec![&status.sent[..]]),
-        (
-            "read_uncommitted",
-            vec![&status.sent[..], &status.uncertain[..]],
-        ),
-    ] {
-        let actual: BTreeSet<_> = scenario
-            .replayed(&scenario.name, replay, isolation)
-            .await
-            .into_iter()
-            .collect();
-        let listed: BTreeSet<_> = dead_letter_headers(dlq, &lists).into_iter().collect();
-        if actual != listed {
-            let unlisted = actual.difference(&listed);
-            let missing = listed.difference(&actual);
-            differences += &format!("{isolation}: unlisted {unlisted:?}, missing {missing:?}; ");
-        }
-    }
-    (!differences.is_empty()).then(|| format!("{differences}{status:?}"))
+    let sent = BTreeSet::from_iter(dead_letter_headers(dlq, &[&status.sent]));
+    let possible =
+        BTreeSet::from_iter(dead_letter_headers(dlq, &[&status.sent, &status.uncertain]));
+    let actual = scenario
+        .replayed(&scenario.name, replay, "read_committed")
+        .await;
+    let actual = BTreeSet::from_iter(actual);
+    let (unlisted, missing) = (&actual - &possible, &sent - &actual);
+    (!unlisted.is_empty() || !missing.is_empty())
+        .then(|| format!("unlisted {unlisted:?}, missing {missing:?}; {status:?}"))
 }
 
 async fn takeovers(scenario: &Scenario) -> usize {
@@ -176,8 +166,6 @@ async fn fencing_alone_prevents_duplicate_and_unlisted_sends() {
     scenario.until_finished(last).await;
 
     let dlq = scenario.dead_letter_topic();
-    let mut sent = 0;
-    let mut seen = BTreeSet::new();
     for replay in &replays {
         // A killed operator's in-flight requests can arrive after the replay has finished.
         let compare = || async { difference(&scenario, &dlq, replay).await };
@@ -187,13 +175,8 @@ async fn fencing_alone_prevents_duplicate_and_unlisted_sends() {
             Option::is_none,
         )
         .await;
-        let appended = scenario
-            .replayed(&scenario.name, replay, "read_uncommitted")
-            .await;
-        sent += appended.len();
-        seen.extend(appended);
     }
-    assert_eq!(seen.len(), sent, "a dead letter was sent twice");
+    let sent = assert_no_duplicates(&scenario).await;
     let takeovers = takeovers(&scenario).await;
     eprintln!(
         "{} replays, {sent} messages, {takeovers} takeovers",

@@ -234,18 +234,15 @@ async fn earlier_held_record_is_reported_as_blocking() {
     );
 }
 
-/// With `read_uncommitted`, records are visible before their transaction marker. A Kafka 4.4 share
-/// consumer then fetches the marker on its own and fetches nothing more until its `poll` returns
-/// (docs/reference/replay-states.md).
+/// A Kafka 4.4 share consumer that fetches a transaction marker on its own fetches nothing more
+/// until its `poll` returns.
 #[tokio::test]
-async fn long_poll_receives_every_step_with_read_committed() {
-    let dlq = json!({"groupConfig": {"share.isolation.level": "read_committed"}});
-    let scenario = Scenario::with_options(
-        "consumers-patient",
-        150,
-        ScenarioOptions { partitions: 3, dlq },
-    )
-    .await;
+async fn long_poll_receives_every_step() {
+    let options = ScenarioOptions {
+        partitions: 3,
+        dlq: json!({}),
+    };
+    let scenario = Scenario::with_options("consumers-patient", 150, options).await;
     let consumer = json!({
         "name": scenario.name, "group": scenario.name, "topics": [scenario.name], "rules": accept(), "pollMillis": 3_600_000,
     });
@@ -575,7 +572,7 @@ async fn offset_reset_past_step_stops_the_replay() {
         .await;
     until_step_sent(&scenario, "try").await;
     let skip =
-        json!({"group": scenario.name, "topic": scenario.name, "partition": 0, "offset": 41});
+        json!({"group": scenario.name, "topic": scenario.name, "partition": 0, "offset": 40});
     scenario.clients.request("alterShareOffsets", skip).await;
     let (reason, status) = scenario.until_finished("try").await;
     assert_eq!(

@@ -1,7 +1,7 @@
 //! Suspending, resuming, cancelling and deleting a replay, and changing its rate.
 
-use super::helpers::{assert_no_duplicates, count_end_entries, sent_count, until_reason};
-use crate::support::proxy::{Gate, METADATA, PRODUCE, Side};
+use super::helpers::{assert_no_duplicates, count_entries, send_counts, sent_count, until_reason};
+use crate::support::proxy::{Gate, METADATA, Side};
 use crate::support::{ApiGate, Cluster, Kafka, Operator, Scenario, accept, message, reason, until};
 use futures::TryStreamExt;
 use k8s_openapi::api::core::v1::Namespace;
@@ -51,14 +51,14 @@ async fn suspend_stops_sending_until_resumed() {
     scenario
         .patch_replay("slow", json!({"suspend": false, "messagesPerSecond": 1000}))
         .await;
-    assert_eq!(scenario.until_finished("slow").await.0, "AllSettled");
+    let (reason, status) = scenario.until_finished("slow").await;
     assert_eq!(
-        scenario
-            .replayed("control-pause", "slow", "read_uncommitted")
-            .await
-            .len(),
-        60
+        (reason.as_str(), send_counts(&status)),
+        ("AllSettled", (60, 0, 0)),
+        "{}",
+        message(&status)
     );
+    scenario.assert_status_matches_kafka("slow", &status).await;
 }
 
 #[tokio::test]
@@ -84,10 +84,8 @@ async fn cancel_stops_sending() {
         .await
         .len();
     assert!(sent < 60, "the replay must stop early");
-    assert_eq!(
-        status.progress.map(|progress| progress.sent),
-        Some(sent as i64)
-    );
+    assert_eq!(send_counts(&status), (sent as i64, 0, 60 - sent as i64));
+    scenario.assert_status_matches_kafka("slow", &status).await;
     scenario
         .create_replay(
             "rest",
@@ -194,7 +192,7 @@ async fn deleting_a_running_replay_cancels_it() {
     );
     until(
         "the end entry in the ledger",
-        || count_end_entries(&scenario),
+        || count_entries(&scenario, "end"),
         |count| *count > 0,
     )
     .await;
@@ -266,13 +264,10 @@ async fn deleting_the_queue_stops_the_replay() {
 async fn suspend_works_while_a_batch_is_in_flight() {
     let scenario = Scenario::with_one_partition("control-stuck", 20).await;
     scenario.start_consumer(accept()).await;
-    let contains = vec![scenario.ledger(), "redrive.dead_letter".into()];
-    let held = scenario.kafka.proxy.hold(Gate {
-        api: PRODUCE,
-        contains,
-        nth: 1,
-        side: Side::Request,
-    });
+    let held = scenario
+        .kafka
+        .proxy
+        .hold(scenario.batch_gate("slow", 1, Side::Request));
     scenario
         .create_replay("slow", json!({"action": "Replay"}))
         .await;
@@ -291,6 +286,39 @@ async fn suspend_works_while_a_batch_is_in_flight() {
         .patch_replay("slow", json!({"suspend": false}))
         .await;
     assert_eq!(scenario.until_finished("slow").await.0, "AllSettled");
+    assert_eq!(assert_no_duplicates(&scenario).await, 20);
+}
+
+#[tokio::test]
+async fn cancel_during_an_unanswered_batch_leaves_none_uncertain() {
+    let scenario = Scenario::with_one_partition("control-unanswered", 20).await;
+    scenario.start_consumer(accept()).await;
+    // The first request never arrives, so no search could find the batch. Only a retry delivers it.
+    let held = scenario
+        .kafka
+        .proxy
+        .hold(scenario.batch_gate("try", 1, Side::Request));
+    scenario
+        .create_replay("try", json!({"action": "Replay"}))
+        .await;
+    held.reached().await;
+    scenario.patch_replay("try", json!({"cancel": true})).await;
+    let is_known = |status: &DLQReplayStatus| {
+        status.completion_time.is_some()
+            && status.in_doubt.is_empty()
+            && status.sent_truncated.is_some()
+    };
+    scenario
+        .until_replay("try", "the outcome of the batch", is_known)
+        .await;
+    let (reason, status) = scenario.until_finished("try").await;
+    assert_eq!(
+        (reason.as_str(), send_counts(&status)),
+        ("Cancelled", (10, 0, 10)),
+        "{}",
+        message(&status)
+    );
+    scenario.assert_status_matches_kafka("try", &status).await;
 }
 
 #[tokio::test]

@@ -1,12 +1,12 @@
-//! Replays on three brokers, one of which crashes. The status must match what Kafka holds at both
-//! isolation levels.
+//! Replays on three brokers, one of which crashes. No message may become uncertain, and the
+//! status must match what Kafka holds.
 
-use super::helpers::{assert_no_duplicates, count_end_entries, gate, sent_count, until_reason};
+use super::helpers::{
+    assert_no_duplicates, count_entries, gate, send_counts, sent_count, until_reason,
+};
 use crate::queue::KafkaAdmin;
 use crate::support::proxy::{END_TXN, Gate, PRODUCE, Side};
-use crate::support::{
-    Kafka, KafkaOptions, Operator, Scenario, accept, dead_letter_headers, message, reason, until,
-};
+use crate::support::{Kafka, KafkaOptions, Operator, Scenario, accept, message, reason, until};
 use redrive::api::DLQReplayStatus;
 use serde_json::json;
 use tokio::sync::{Mutex, MutexGuard, OnceCell};
@@ -75,49 +75,27 @@ async fn leader(scenario: &Scenario, topic: &str, partition: &str) -> usize {
     usize::try_from(id.unwrap_or_default()).expect("a broker ID") - 1
 }
 
-/// Asserts that every message is exactly one of sent, uncertain and remaining, and that Kafka
-/// agrees.
-async fn assert_accounted_for(scenario: &Scenario, replay: &str, status: &DLQReplayStatus) {
+/// Asserts that every message was sent and has settled, and that Kafka agrees.
+async fn assert_completed(
+    scenario: &Scenario,
+    replay: &str,
+    (reason, status): &(String, DLQReplayStatus),
+) {
+    assert_eq!(
+        (reason.as_str(), send_counts(status), status.in_doubt.len()),
+        ("AllSettled", (MESSAGES as i64, 0, 0), 0),
+        "{}",
+        message(status)
+    );
     scenario.assert_status_matches_kafka(replay, status).await;
-    let progress = status.progress.clone().unwrap_or_default();
-    let sum = progress.sent + progress.uncertain + progress.remaining;
-    assert_eq!(
-        (sum, progress.in_doubt),
-        (MESSAGES as i64, 0),
-        "{}",
-        message(status)
-    );
-    let dlq = scenario.dead_letter_topic();
-    let mut listed = dead_letter_headers(&dlq, &[&status.sent, &status.uncertain]);
-    listed.dedup();
-    assert_eq!(
-        listed.len() as i64,
-        progress.sent + progress.uncertain,
-        "no message is both sent and uncertain"
-    );
-}
-
-/// Asserts that no message remains. Losing one of three brokers can only leave some messages
-/// uncertain.
-fn assert_completed((reason, status): &(String, DLQReplayStatus)) {
-    let progress = status.progress.clone().unwrap_or_default();
-    let expected = if progress.uncertain == 0 {
-        "AllSettled"
-    } else {
-        "Unsettled"
-    };
-    assert_eq!(
-        (reason.as_str(), progress.remaining),
-        (expected, 0),
-        "{}",
-        message(status)
-    );
 }
 
 /// Runs a replay and kills the leader of partition 0 of `topic` while the proxy holds the request
-/// that matches `trigger`.
+/// that matches `trigger`. A held acknowledgment of records is lost with the broker, so that only
+/// a retry can find out their offsets.
 async fn kill_leader_at(scenario: &Scenario, replay: &str, topic: &str, trigger: Gate) {
     scenario.kafka.until_in_sync().await;
+    let is_lost = (trigger.api, trigger.side) == (PRODUCE, Side::Response);
     let held = scenario.kafka.proxy.hold(trigger);
     let limit = json!({"limit": MESSAGES});
     scenario
@@ -129,23 +107,24 @@ async fn kill_leader_at(scenario: &Scenario, replay: &str, topic: &str, trigger:
     held.reached().await;
     let broker = leader(scenario, topic, "0").await;
     scenario.kafka.kill(broker);
-    held.release();
+    if !is_lost {
+        held.release();
+    }
     let outcome = scenario.until_finished(replay).await;
     scenario.kafka.restart(broker).await;
-    assert_completed(&outcome);
-    assert_accounted_for(scenario, replay, &outcome.1).await;
+    assert_completed(scenario, replay, &outcome).await;
 }
 
 #[tokio::test]
 async fn broker_crash_causes_no_duplicate_or_unlisted_sends() {
     let (kafka, _guard) = three_brokers().await;
-    let scenario = Scenario::with_dead_letters_on(kafka, "failover-kill", 4 * MESSAGES).await;
+    let scenario = Scenario::with_one_partition_on(kafka, "failover-kill", 4 * MESSAGES).await;
     scenario.start_consumer(accept()).await;
     let ledger = &scenario.ledger();
     let coordinator = "__transaction_state";
     // Every gate fires in the second step. The claim, the start and the first step take four
     // transactions.
-    let target_write = gate(PRODUCE, 2, Side::Response, &[ledger, "redrive.dead_letter"]);
+    let target_write = scenario.batch_gate("leader-of-target", 2, Side::Response);
     kill_leader_at(&scenario, "leader-of-target", &scenario.name, target_write).await;
     let outcome_write = gate(PRODUCE, 2, Side::Request, &[ledger, "\"kind\":\"outcome\""]);
     kill_leader_at(&scenario, "leader-of-ledger", ledger, outcome_write).await;
@@ -163,7 +142,7 @@ async fn broker_crash_causes_no_duplicate_or_unlisted_sends() {
         gate(END_TXN, 6, Side::Response, &[ledger]),
     )
     .await;
-    assert_no_duplicates(&scenario).await;
+    assert_eq!(assert_no_duplicates(&scenario).await, 4 * MESSAGES);
 }
 
 /// Retries because a broker may have only just restarted.
@@ -211,8 +190,7 @@ async fn replay_waits_for_leaderless_target_partition() {
         .patch_replay("waits", json!({"messagesPerSecond": 1000}))
         .await;
     let outcome = scenario.until_finished("waits").await;
-    assert_completed(&outcome);
-    assert_accounted_for(&scenario, "waits", &outcome.1).await;
+    assert_completed(&scenario, "waits", &outcome).await;
 }
 
 #[tokio::test]
@@ -268,8 +246,7 @@ async fn replay_follows_reassigned_target_partitions() {
             .await;
     }
     let outcome = scenario.until_finished("follows").await;
-    assert_completed(&outcome);
-    assert_accounted_for(&scenario, "follows", &outcome.1).await;
+    assert_completed(&scenario, "follows", &outcome).await;
     assert_eq!(
         (
             leader(&scenario, name, "0").await,
@@ -301,7 +278,7 @@ async fn cancel_ends_a_replay_that_cannot_resume() {
     assert_eq!(outcome, "Cancelled", "{}", message(&first));
     until(
         "the end entry while the broker is still down",
-        || count_end_entries(&scenario),
+        || count_entries(&scenario, "end"),
         |count| *count == 1,
     )
     .await;
@@ -321,6 +298,7 @@ async fn cancel_ends_a_replay_that_cannot_resume() {
         message(&first),
         message(&second)
     );
+    assert_eq!(assert_no_duplicates(&scenario).await, MESSAGES);
 }
 
 #[tokio::test]
@@ -356,8 +334,7 @@ async fn unrelated_leaderless_topic_does_not_block_replay() {
         .await;
     let outcome = scenario.until_finished("try").await;
     kafka.restart(2).await;
-    assert_completed(&outcome);
-    assert_accounted_for(&scenario, "try", &outcome.1).await;
+    assert_completed(&scenario, "try", &outcome).await;
 }
 
 #[tokio::test]
@@ -386,15 +363,13 @@ async fn leaderless_target_partition_is_named_in_status() {
         .patch_replay("slow", json!({"messagesPerSecond": 1000}))
         .await;
     let (reason, status) = scenario.until_finished("slow").await;
-    let progress = status.progress.clone().unwrap_or_default();
     assert_eq!(
-        (progress.sent + progress.uncertain, progress.remaining),
-        (60, 0),
+        send_counts(&status),
+        (60, 0, 0),
         "{reason}: {}",
         message(&status)
     );
-    let committed = scenario
-        .replayed("control-leader-to", "slow", "read_committed")
+    scenario
+        .assert_status_matches_topic("control-leader-to", "slow", &status)
         .await;
-    assert_eq!(committed.len() as i64, progress.sent);
 }

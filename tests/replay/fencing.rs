@@ -1,15 +1,18 @@
 //! Fencing under zombie operators and late requests, and what happens when the ledger behind it is
 //! lost.
 
-use super::helpers::{assert_no_duplicates, gate, replay_spec, until_reason};
-use crate::support::proxy::{END_TXN, INIT_PRODUCER_ID, PRODUCE, Side};
+use super::helpers::{
+    assert_no_duplicates, count_entries, gate, replay_spec, until_ledger_is_stable, until_reason,
+    until_received,
+};
+use crate::support::proxy::{END_TXN, INIT_PRODUCER_ID, Side};
 use crate::support::{
     Cluster, Kafka, KafkaOptions, Operator, Scenario, SeededRng, accept, dead_letter_headers,
     message, until,
 };
 use kube::api::Patch;
 use redrive::api::{DLQReplayStatus, conditions};
-use serde_json::{Value, json};
+use serde_json::json;
 use std::collections::BTreeSet;
 use std::time::Duration;
 
@@ -74,34 +77,23 @@ async fn owner_recovers_when_fenced_by_a_late_request() {
     init.reached().await;
     scenario.operator.kill();
     scenario.operator.until_exited().await;
-    let batch = proxy.hold(gate(
-        PRODUCE,
-        2,
-        Side::Response,
-        &[&ledger, "redrive.dead_letter"],
-    ));
+    // The transactions are claim, start, intent, outcome and intent, so the sixth is the second
+    // outcome.
+    let commit = proxy.hold_with_retries(gate(END_TXN, 6, Side::Request, &[&ledger]));
     let _second = Operator::start(name, &[]).await;
-    batch.reached().await;
+    commit.reached().await;
+    // The late InitProducerId aborts that transaction.
     init.release();
-    // The late InitProducerId aborts the open transaction, which moves the last stable offset to
-    // the log end.
-    let offsets = || async {
-        scenario
-            .clients
-            .request("offsets", json!({"topic": name}))
-            .await
-    };
-    let aborted = |offsets: &Value| offsets["0"]["end"] == offsets["0"]["stable"];
-    until("the open transaction to be aborted", offsets, aborted).await;
-    batch.release();
+    until_ledger_is_stable(&scenario).await;
+    commit.release();
     let (reason, status) = scenario.until_finished("try").await;
     assert_eq!(
         (reason.as_str(), counts(&status)),
         (
-            "Unsettled",
+            "AllSettled",
             SendProgress {
-                sent: 40,
-                uncertain: 20,
+                sent: 60,
+                uncertain: 0,
                 remaining: 0
             }
         ),
@@ -121,13 +113,10 @@ async fn zombie_owner_of_deleted_replay_sends_no_duplicates() {
     let name = "fencing-deleted";
     let scenario = Scenario::with_one_partition(name, 60).await;
     scenario.start_consumer(accept()).await;
-    let ledger = scenario.ledger();
-    let held = scenario.kafka.proxy.hold(gate(
-        PRODUCE,
-        2,
-        Side::Request,
-        &[&ledger, "redrive.dead_letter"],
-    ));
+    let held = scenario
+        .kafka
+        .proxy
+        .hold(scenario.batch_gate("first", 2, Side::Request));
     scenario
         .create_replay("first", replay_spec(json!({})))
         .await;
@@ -149,7 +138,7 @@ async fn zombie_owner_of_deleted_replay_sends_no_duplicates() {
         (
             "AllSettled",
             SendProgress {
-                sent: 50,
+                sent: 30,
                 uncertain: 0,
                 remaining: 0
             }
@@ -157,7 +146,9 @@ async fn zombie_owner_of_deleted_replay_sends_no_duplicates() {
         "{}",
         message(&status)
     );
+    // The second replay has left out the 20 uncertain messages, which arrive only now.
     held.release();
+    until_received(&scenario, "first", 30).await;
     scenario.operator.resume();
     let leads = || async { scenario.operator.is_leader().await };
     until("the first operator to step down", leads, |leads| !leads).await;
@@ -166,7 +157,7 @@ async fn zombie_owner_of_deleted_replay_sends_no_duplicates() {
             .replayed(name, "first", "read_uncommitted")
             .await
             .len(),
-        10
+        30
     );
     assert_eq!(assert_no_duplicates(&scenario).await, 60);
     scenario
@@ -175,17 +166,13 @@ async fn zombie_owner_of_deleted_replay_sends_no_duplicates() {
 }
 
 #[tokio::test]
-async fn next_replay_resolves_batch_of_a_deleted_replay() {
+async fn batch_of_a_deleted_replay_is_recovered_and_settles() {
     let name = "fencing-forced";
     let scenario = Scenario::with_one_partition(name, 20).await;
-    scenario.start_consumer(accept()).await;
-    let ledger = scenario.ledger();
-    let held = scenario.kafka.proxy.hold(gate(
-        PRODUCE,
-        1,
-        Side::Request,
-        &[&ledger, "redrive.dead_letter"],
-    ));
+    let held = scenario
+        .kafka
+        .proxy
+        .hold(scenario.batch_gate("first", 1, Side::Response));
     scenario
         .create_replay("first", replay_spec(json!({"strategy": "AllAtOnce"})))
         .await;
@@ -198,33 +185,25 @@ async fn next_replay_resolves_batch_of_a_deleted_replay() {
         .await
         .expect("the delete is accepted");
     until_deleted(&scenario, "first").await;
+
     let _second = Operator::start(name, &[]).await;
-    scenario.create_replay("preview", json!({})).await;
-    let (reason, preview) = scenario.until_finished("preview").await;
-    assert_eq!(reason, "NothingSelected", "{}", message(&preview));
-    assert!(
-        message(&preview).contains("20 dead letters that an operator process was sending"),
-        "{}",
-        message(&preview)
-    );
-    scenario
-        .create_replay("second", replay_spec(json!({})))
-        .await;
-    let (reason, status) = scenario.until_finished("second").await;
-    assert_eq!(
-        (reason.as_str(), counts(&status)),
-        (
-            "AllSettled",
-            SendProgress {
-                sent: 20,
-                uncertain: 0,
-                remaining: 0
-            }
-        ),
-        "{}",
-        message(&status)
-    );
-    held.release();
+    let until_event = async |reason: &str| {
+        until(
+            reason,
+            || scenario.events(reason),
+            |notes| !notes.is_empty(),
+        )
+        .await
+        .concat()
+    };
+    let resumed = until_event("WatchResumed").await;
+    assert!(resumed.contains("20 unsettled messages"), "{resumed}");
+    assert_eq!(count_entries(&scenario, "outcome").await, 1);
+    scenario.start_consumer(accept()).await;
+    let ended = until_event("WatchEnded").await;
+    assert!(ended.contains("0 returned, 0 unconfirmed"), "{ended}");
+    scenario.until_open(name, 0).await;
+    assert_eq!(scenario.clients.accepted(name).await.len(), 20);
     assert_eq!(assert_no_duplicates(&scenario).await, 20);
 }
 
@@ -445,12 +424,9 @@ async fn takeover_over_slow_connections_reports_exact_counts() {
     let kafka = Kafka::dedicated(KafkaOptions::default()).await;
     let scenario = Scenario::with_one_partition_on(kafka, name, 60).await;
     scenario.start_consumer(accept()).await;
-    let held = kafka.proxy.hold(gate(
-        PRODUCE,
-        2,
-        Side::Response,
-        &[&scenario.ledger(), "redrive.dead_letter"],
-    ));
+    let held = kafka
+        .proxy
+        .hold(scenario.batch_gate("killed", 2, Side::Response));
     scenario
         .create_replay("killed", replay_spec(json!({})))
         .await;
@@ -471,8 +447,8 @@ async fn takeover_over_slow_connections_reports_exact_counts() {
         (
             "Interrupted",
             SendProgress {
-                sent: 10,
-                uncertain: 20,
+                sent: 30,
+                uncertain: 0,
                 remaining: 30
             }
         ),
@@ -562,7 +538,7 @@ async fn random_leader_kills_cause_no_duplicates() {
     }
     let distinct: BTreeSet<_> = listed.iter().collect();
     assert_eq!(distinct.len(), listed.len(), "no message is listed twice");
-    assert_eq!(assert_no_duplicates(&scenario).await, listed.len());
+    assert_no_duplicates(&scenario).await;
 }
 
 #[tokio::test]

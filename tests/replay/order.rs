@@ -58,7 +58,7 @@ async fn replay_is_interrupted_even_if_another_claims_first() {
     let scenario = Scenario::with_one_partition(name, 60).await;
     scenario.start_consumer(accept()).await;
     // The claim, the start and the intent take one transaction each, so the fourth is the first
-    // batch.
+    // outcome.
     let gate = Gate {
         api: END_TXN,
         contains: vec![scenario.ledger()],

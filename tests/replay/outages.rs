@@ -1,6 +1,6 @@
 //! Replays while Kafka is unreachable or the dead-letter queue is not working.
 
-use super::helpers::{count_end_entries, sent_count, until_reason};
+use super::helpers::{assert_no_duplicates, count_entries, send_counts, sent_count, until_reason};
 use crate::support::{
     Cluster, Kafka, KafkaOptions, Operator, Scenario, accept, message, reason, until,
 };
@@ -35,7 +35,7 @@ async fn cancel_works_while_kafka_is_unresponsive() {
         .await;
     until(
         "the end entry in the ledger",
-        || count_end_entries(&scenario),
+        || count_entries(&scenario, "end"),
         |count| *count > 0,
     )
     .await;
@@ -56,6 +56,7 @@ async fn cancel_works_while_kafka_is_unresponsive() {
         crate::support::reason(&replay.status.expect("a status")),
         "Cancelled"
     );
+    assert_no_duplicates(&scenario).await;
 }
 
 #[tokio::test]
@@ -117,6 +118,7 @@ async fn suspend_works_while_kafka_is_unresponsive() {
         "{}",
         message(&status)
     );
+    scenario.assert_status_matches_kafka("slow", &status).await;
 }
 
 #[tokio::test]
@@ -143,22 +145,15 @@ async fn replay_waits_for_a_broker_restart() {
         .patch_replay("patient", json!({"messagesPerSecond": 1000}))
         .await;
     let (reason, status) = scenario.until_finished("patient").await;
-    let progress = status.progress.clone().unwrap_or_default();
-    let committed = scenario
-        .replayed("control-broker", "patient", "read_committed")
+    assert_eq!(
+        send_counts(&status),
+        (40, 0, 0),
+        "{reason}: {}",
+        message(&status)
+    );
+    scenario
+        .assert_status_matches_kafka("patient", &status)
         .await;
-    assert_eq!(
-        progress.sent as usize,
-        committed.len(),
-        "{reason}: {}",
-        message(&status)
-    );
-    assert_eq!(
-        (progress.sent + progress.uncertain, progress.remaining),
-        (40, 0),
-        "{reason}: {}",
-        message(&status)
-    );
 }
 
 #[tokio::test]
@@ -181,20 +176,13 @@ async fn replay_follows_changed_bootstrap_servers() {
         .patch_replay("slow", json!({"messagesPerSecond": 1000}))
         .await;
     let (reason, status) = scenario.until_finished("slow").await;
-    let progress = status.progress.clone().unwrap_or_default();
     assert_eq!(
-        (progress.sent + progress.uncertain, progress.remaining),
-        (40, 0),
+        send_counts(&status),
+        (40, 0, 0),
         "{reason}: {}",
         message(&status)
     );
-    assert_eq!(
-        scenario
-            .replayed(name, "slow", "read_committed")
-            .await
-            .len() as i64,
-        progress.sent
-    );
+    scenario.assert_status_matches_kafka("slow", &status).await;
 }
 
 #[tokio::test]

@@ -2,7 +2,7 @@
 //! more cases.
 
 use super::helpers::replay_spec;
-use crate::support::apply::merge_patch;
+use super::librdkafka::leave_lone_marker;
 use crate::support::busy::{ClientKind, Load, Service};
 use crate::support::{
     LibrdkafkaConsumer, Scenario, ScenarioOptions, message, reason, until, until_within,
@@ -93,12 +93,9 @@ async fn java_jobs_run_once() {
 
 #[tokio::test]
 async fn librdkafka_jobs_run_once() {
-    // Without this, each step waits minutes for a transaction marker.
-    let manual = json!({"groupConfig": {"share.isolation.level": "read_committed"}});
-    let automatic = merge_patch(&manual, automatic());
     tokio::join!(
-        run_librdkafka_jobs("pace-rdkafka", manual),
-        run_librdkafka_jobs("pace-rdkafka-auto", automatic)
+        run_librdkafka_jobs("pace-rdkafka", json!({})),
+        run_librdkafka_jobs("pace-rdkafka-auto", automatic())
     );
 }
 
@@ -139,7 +136,9 @@ async fn wait_for_a_marker_is_not_taken_for_slow_jobs() {
     let scenario = with_failed_jobs(name, ScenarioOptions::with_lock_millis(10_000).dlq).await;
     let consumer =
         LibrdkafkaConsumer::start(scenario.kafka, name, name, Duration::from_millis(350));
-    assert_each_runs_once(&scenario, async || consumer.processed().len()).await;
+    leave_lone_marker(&scenario, &consumer).await;
+    // The first job was the record of the marker's transaction.
+    assert_each_runs_once(&scenario, async || consumer.processed().len() - 1).await;
 
     let steps = scenario.replay("try").await.status.expect("a status").steps;
     assert!(steps.len() <= 12, "{steps:?}");

@@ -1,7 +1,7 @@
 //! Target and dead-letter topics that are deleted or recreated during a replay.
 
 use super::helpers::{gate, replay_spec, sent_count};
-use crate::support::proxy::{END_TXN, Gate, PRODUCE, Side};
+use crate::support::proxy::{END_TXN, Gate, Side};
 use crate::support::{Kafka, Scenario, WAIT_TIMEOUT, dead_letter_headers, message};
 use kafka_protocol::messages::ApiKey;
 use redrive::kafka::admin::Admin;
@@ -72,7 +72,7 @@ async fn target_recreated_before_commit_counts_batch_as_sent() {
     let name = "recreated-target-commit";
     let scenario = Scenario::with_dead_letters(name, 30).await;
     // The claim, the start and the intent take one transaction each, so the fourth is the first
-    // batch.
+    // outcome.
     let held = scenario.kafka.proxy.hold_with_retries(gate(
         END_TXN,
         4,
@@ -114,12 +114,11 @@ async fn target_recreated_before_commit_counts_batch_as_sent() {
 async fn unacknowledged_batch_is_not_retried_on_new_target() {
     let name = "fencing-repeat";
     let scenario = Scenario::with_one_partition_on(Kafka::shared().await, name, 30).await;
-    let held = scenario.kafka.proxy.hold(gate(
-        PRODUCE,
-        1,
-        Side::Response,
-        &[&scenario.ledger(), "redrive.dead_letter"],
-    ));
+    let held =
+        scenario
+            .kafka
+            .proxy
+            .hold_with_retries(scenario.batch_gate("try", 1, Side::Response));
     scenario.create_replay("try", replay_spec(json!({}))).await;
     held.reached().await;
     scenario

@@ -1,8 +1,7 @@
 //! The operator is killed in the middle of a replay and another one takes over.
 //!
-//! An independent consumer checks the target. With `read_committed` it must find exactly the
-//! messages listed as sent, and with `read_uncommitted` exactly those listed as sent or uncertain,
-//! without duplicates.
+//! An independent consumer checks the target. At both isolation levels it must find each message
+//! that is listed as sent, and may find those listed as uncertain. It must find none twice.
 
 mod changes;
 mod interrupted;

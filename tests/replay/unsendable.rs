@@ -430,22 +430,20 @@ async fn size_limit_lowered_mid_run_skips_only_the_large_record() {
         .await;
     let (reason, status) = scenario.until_finished("try").await;
     let counts = status.progress.clone().unwrap_or_default();
-    // Records that the rejected batch had already appended may be uncertain. None is sent twice,
-    // and one is skipped.
     assert_eq!(
         (
             counts.skipped,
-            counts.sent + counts.uncertain,
+            counts.sent,
+            counts.uncertain,
             counts.remaining
         ),
-        (1, 19, 0),
+        (1, 19, 0, 0),
         "{reason}: {}",
         message(&status)
     );
-    let replayed = scenario
-        .replayed("unsendable-turned-to", "try", "read_committed")
+    scenario
+        .assert_status_matches_topic("unsendable-turned-to", "try", &status)
         .await;
-    assert_eq!(replayed.len() as i64, counts.sent);
 }
 
 #[tokio::test]

@@ -8,6 +8,7 @@ use kube::{Api, Client, CustomResourceExt};
 use redrive_api::{DLQReplay, DLQReplayStatus, PartitionRanges, ShareGroupDLQ, SourceStatus};
 use redrive_kafka::offset_set::OffsetSet;
 use serde_json::{Value, json};
+use std::collections::BTreeSet;
 use std::time::Duration;
 
 pub struct Scenario {
@@ -206,9 +207,13 @@ impl Scenario {
     /// Reads `topic` with the Java consumer and returns the sorted `redrive.dead_letter` headers of
     /// a replay's records.
     pub async fn replayed(&self, topic: &str, replay: &str, isolation: &str) -> Vec<String> {
+        self.dead_letters_sent_by(replay, &self.clients.read(topic, isolation).await)
+    }
+
+    fn dead_letters_sent_by(&self, replay: &str, records: &[ConsumedRecord]) -> Vec<String> {
         let prefix = format!("{}/{replay}/", self.namespace);
         let mut ids = Vec::new();
-        for record in self.clients.read(topic, isolation).await {
+        for record in records {
             if record
                 .header("redrive.replay")
                 .is_some_and(|replay| replay.starts_with(&prefix))
@@ -220,19 +225,58 @@ impl Scenario {
         ids
     }
 
-    /// Asserts that the source topic holds each record that the status lists as sent, and besides
-    /// them only uncertain ones. None is there twice, and both isolation levels see the same.
-    pub async fn assert_status_matches_kafka(&self, replay: &str, status: &DLQReplayStatus) {
-        let dlq = self.dead_letter_topic();
-        let committed = self.replayed(&self.name, replay, "read_committed").await;
-        let appended = self.replayed(&self.name, replay, "read_uncommitted").await;
-        assert_eq!(committed, appended, "a record is not committed");
+    /// Reads a topic, and asserts that both isolation levels get a record at every offset. That
+    /// rules out transaction markers, aborted records and open transactions.
+    pub async fn read_plain(&self, topic: &str) -> Vec<ConsumedRecord> {
+        let logs = self
+            .clients
+            .request("offsets", json!({"topic": topic}))
+            .await;
+        let mut positions = BTreeSet::new();
+        for (partition, log) in logs.as_object().expect("the partitions") {
+            let partition: i32 = partition.parse().expect("a partition");
+            let [start, end] = ["start", "end"].map(|name| log[name].as_i64().expect("an offset"));
+            positions.extend((start..end).map(|offset| (partition, offset)));
+        }
+        let mut records = Vec::new();
+        for isolation in ["read_committed", "read_uncommitted"] {
+            records = self.clients.read(topic, isolation).await;
+            let read = BTreeSet::from_iter(records.iter().map(|it| (it.partition, it.offset)));
+            let missing = Vec::from_iter(positions.difference(&read));
+            assert!(
+                missing.is_empty(),
+                "{isolation} gets no record at these offsets of {topic}: {missing:?}"
+            );
+        }
+        records
+    }
 
-        let uncertain = dead_letter_headers(&dlq, &[&status.uncertain]);
-        let mut expected = dead_letter_headers(&dlq, &[&status.sent]);
-        expected.extend(uncertain.into_iter().filter(|id| appended.contains(id)));
-        expected.sort();
-        assert_eq!(appended, expected, "sent, or uncertain and delivered");
+    pub async fn assert_status_matches_kafka(&self, replay: &str, status: &DLQReplayStatus) {
+        self.assert_status_matches_topic(&self.name, replay, status)
+            .await;
+    }
+
+    /// Asserts that a replay's records in `topic` are plain ones: one for each sent message, at
+    /// most one for each uncertain message, and no others.
+    pub async fn assert_status_matches_topic(
+        &self,
+        topic: &str,
+        replay: &str,
+        status: &DLQReplayStatus,
+    ) {
+        let dlq = self.dead_letter_topic();
+        let mut received = self.dead_letters_sent_by(replay, &self.read_plain(topic).await);
+        for uncertain in dead_letter_headers(&dlq, &[&status.uncertain]) {
+            if let Ok(index) = received.binary_search(&uncertain) {
+                received.remove(index);
+            }
+        }
+        assert_eq!(
+            received,
+            dead_letter_headers(&dlq, &[&status.sent]),
+            "{}",
+            message(status)
+        );
     }
 
     pub async fn apply_dlq(&self, overrides: Value) {
@@ -458,18 +502,24 @@ impl Scenario {
         until_within(timeout, description, get, is_reached).await.1
     }
 
+    /// Matches the `nth` request that carries records of this replay. It goes by their headers,
+    /// because a request names its topic only by ID.
+    pub fn batch_gate(&self, replay: &str, nth: u32, side: Side) -> Gate {
+        let replay = format!("{}/{replay}/", self.namespace);
+        Gate {
+            api: PRODUCE,
+            contains: vec!["redrive.dead_letter".into(), replay],
+            nth,
+            side,
+        }
+    }
+
     /// Starts a replay, and kills the operator while its first batch is on the way to the broker.
     /// The batch never arrives, but the next owner cannot know that, so its messages are uncertain.
     pub async fn crash_before_first_commit(&self, name: &str, mut spec: Value) {
-        let replay = format!("{}/{name}/", self.namespace);
-        let contains = vec!["redrive.dead_letter".into(), replay];
         // Each partition's records can have a request of their own.
-        let held = self.kafka.proxy.hold_with_retries(Gate {
-            api: PRODUCE,
-            contains,
-            nth: 1,
-            side: Side::Request,
-        });
+        let gate = self.batch_gate(name, 1, Side::Request);
+        let held = self.kafka.proxy.hold_with_retries(gate);
         merge(
             &mut spec,
             json!({"action": "Replay", "messagesPerSecond": 1000}),

@@ -4,7 +4,7 @@ use super::{
     assert_contains, empty_queue, is_blocked, now_millis, preview, problem, produce,
     replay_expecting,
 };
-use crate::support::{Scenario, accept, forged_dead_letter, java, message, reason, until};
+use crate::support::{Scenario, accept, forged_dead_letter, message, reason, until};
 use rdkafka::consumer::{BaseConsumer, CommitMode, Consumer};
 use rdkafka::{ClientConfig, Offset, TopicPartitionList};
 use redrive::api::ProblemKind;
@@ -176,47 +176,6 @@ async fn settling_group_that_would_lose_dead_letters_blocks() {
         replay_expecting(&scenario, name, "Blocked").await;
         assert_eq!(scenario.clients.read(name, "read_uncommitted").await, []);
     }
-}
-
-#[tokio::test]
-async fn preview_warns_that_console_consumer_may_stall() {
-    let name = "groups-console";
-    let scenario = Scenario::with_dead_letters(name, 2).await;
-    let mut console = java();
-    console.args([
-        "-XX:TieredStopAtLevel=1",
-        "org.apache.kafka.tools.consumer.ConsoleShareConsumer",
-    ]);
-    console.args([
-        "--bootstrap-server",
-        &scenario.kafka.direct(),
-        "--group",
-        name,
-        "--topic",
-        name,
-    ]);
-    let _console = tokio::process::Command::from(console)
-        .kill_on_drop(true)
-        .spawn()
-        .expect("java starts");
-    // The consumer that caused the dead letters may still be a member, so any member is not enough.
-    let admin = Admin::connect(&scenario.kafka.settings());
-    let has_console = async || {
-        let group = admin.share_group(name).await.expect("the group");
-        group
-            .iter()
-            .flat_map(|group| &group.members)
-            .any(|member| member.client_id.starts_with("console"))
-    };
-    until("the console consumer", has_console, |has_joined| {
-        *has_joined
-    })
-    .await;
-    let plan = preview(&scenario, "plan", json!({})).await;
-    assert_contains(
-        &problem(&plan, ProblemKind::ConsumerMayStall).message,
-        "share.isolation.level: read_committed",
-    );
 }
 
 #[tokio::test]

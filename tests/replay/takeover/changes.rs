@@ -2,8 +2,8 @@
 //! was running.
 
 use crate::queue::spare_broker;
-use crate::replay::helpers::until_reason;
-use crate::support::proxy::{Gate, PRODUCE, Side};
+use crate::replay::helpers::{assert_no_duplicates, send_counts, sent_count, until_reason};
+use crate::support::proxy::Side;
 use crate::support::{
     Kafka, KafkaOptions, Operator, Scenario, accept, message, reason, reject, until,
 };
@@ -299,15 +299,11 @@ async fn deleted_queue_ends_replay() {
 async fn next_owner_resolves_doubt_left_by_a_cancel() {
     let name = "takeover-doubt";
     let kafka = Kafka::dedicated(KafkaOptions::default()).await;
-    let scenario = Scenario::with_dead_letters_on(kafka, name, 40).await;
+    let scenario = Scenario::with_one_partition_on(kafka, name, 40).await;
     scenario.start_consumer(accept()).await;
-    let contains = vec![scenario.ledger(), "redrive.dead_letter".into()];
-    let held = kafka.proxy.hold(Gate {
-        api: PRODUCE,
-        contains,
-        nth: 1,
-        side: Side::Request,
-    });
+    let held = kafka
+        .proxy
+        .hold(scenario.batch_gate("slow", 1, Side::Request));
     scenario
         .create_replay("slow", json!({"action": "Replay"}))
         .await;
@@ -338,13 +334,9 @@ async fn next_owner_resolves_doubt_left_by_a_cancel() {
         "{}",
         message(&status)
     );
-    let sent = scenario
-        .replayed(name, "slow", "read_committed")
-        .await
-        .len();
-    let progress = status.progress.clone().expect("progress");
-    assert_eq!(progress.sent as usize, sent, "{}", message(&status));
-    assert_eq!(progress.sent + progress.uncertain + progress.remaining, 40);
+    // The batch has arrived before the next owner looked for it.
+    assert_eq!(send_counts(&status), (10, 0, 30), "{}", message(&status));
+    scenario.assert_status_matches_kafka("slow", &status).await;
 }
 
 #[tokio::test]
@@ -365,20 +357,14 @@ async fn cancel_works_when_next_owner_cannot_reach_kafka() {
     let (reason, status) = scenario.until_finished("slow").await;
     assert_eq!(reason, "Cancelled", "{}", message(&status));
     kafka.proxy.thaw();
-    let sent = scenario
-        .replayed(name, "slow", "read_uncommitted")
-        .await
-        .len();
-    // Records of an aborted batch count as uncertain.
-    let is_resolved = |status: &DLQReplayStatus| {
-        let appended = status
-            .progress
-            .as_ref()
-            .map_or(0, |progress| progress.sent + progress.uncertain);
-        status.sent_truncated.is_some() && appended == sent as i64
-    };
-    scenario
+    let is_resolved =
+        |status: &DLQReplayStatus| status.sent_truncated.is_some() && status.in_doubt.is_empty();
+    let replay = scenario
         .until_replay("slow", "the list of sent messages", is_resolved)
+        .await;
+    let cancelled = replay.status.expect("a status");
+    scenario
+        .assert_status_matches_kafka("slow", &cancelled)
         .await;
     scenario
         .create_replay(
@@ -388,12 +374,8 @@ async fn cancel_works_when_next_owner_cannot_reach_kafka() {
         .await;
     let (reason, status) = scenario.until_finished("rest").await;
     assert_eq!(reason, "AllSettled", "{}", message(&status));
-    assert_eq!(
-        scenario
-            .replayed(name, "rest", "read_uncommitted")
-            .await
-            .len(),
-        40 - sent,
-        "no duplicates"
-    );
+    let (sent, uncertain, _) = send_counts(&cancelled);
+    assert_eq!(sent_count(&status), 40 - sent - uncertain);
+    scenario.assert_status_matches_kafka("rest", &status).await;
+    assert_no_duplicates(&scenario).await;
 }

@@ -1,6 +1,8 @@
 //! By default, the next operator ends a replay as `Interrupted` and lists exactly what was sent.
 
-use crate::replay::helpers::{gate, replay_spec, sent_count};
+use crate::replay::helpers::{
+    count_entries, gate, replay_spec, send_counts, sent_count, until_received,
+};
 use crate::support::proxy::{END_TXN, Gate, PRODUCE, Side};
 use crate::support::{Operator, Scenario, accept, dead_letter_headers, message, until};
 use redrive::api::DLQReplayStatus;
@@ -42,12 +44,8 @@ async fn kill_at(
     if release == Release::BeforeKill {
         scenario.operator.api.freeze();
         held.release();
-        // The batch is in the ledger as soon as `read_committed` consumers see it.
-        let committed = || scenario.replayed(&scenario.name, "killed", "read_committed");
-        until("the committed batch", committed, |records| {
-            !records.is_empty()
-        })
-        .await;
+        let outcomes = || count_entries(&scenario, "outcome");
+        until("the batch's outcome", outcomes, |count| *count > 0).await;
     }
     scenario.operator.kill();
     scenario.operator.until_exited().await;
@@ -119,23 +117,15 @@ async fn finish_the_rest(scenario: &Scenario, interrupted: &DLQReplayStatus) {
 }
 
 #[tokio::test]
-async fn kill_before_produce_ack_leaves_batch_uncertain() {
+async fn kill_before_produce_ack_counts_batch_as_sent() {
     // The batch is appended to the target, but the operator never receives the acknowledgement.
-    let trigger = |scenario: &Scenario| {
-        gate(
-            PRODUCE,
-            1,
-            Side::Response,
-            &[&scenario.ledger(), "redrive.dead_letter"],
-        )
-    };
+    let trigger = |scenario: &Scenario| scenario.batch_gate("killed", 1, Side::Response);
     let status = kill_at("takeover-unacked", trigger, Release::BeforeTakeover).await;
-    assert_eq!(dead_letter_headers("", &[&status.sent]).len(), 0);
-    assert!(!status.uncertain.is_empty());
+    assert_eq!(send_counts(&status), (10, 0, 50));
 }
 
 #[tokio::test]
-async fn kill_before_ledger_write_leaves_batch_uncertain() {
+async fn kill_before_ledger_write_counts_batch_as_sent() {
     let trigger = |scenario: &Scenario| {
         gate(
             PRODUCE,
@@ -145,17 +135,16 @@ async fn kill_before_ledger_write_leaves_batch_uncertain() {
         )
     };
     let status = kill_at("takeover-unledgered", trigger, Release::AfterTakeover).await;
-    assert_eq!(dead_letter_headers("", &[&status.sent]).len(), 0);
-    assert!(!status.uncertain.is_empty());
+    assert_eq!(send_counts(&status), (10, 0, 50));
 }
 
 #[tokio::test]
-async fn kill_before_commit_leaves_batch_unsent() {
+async fn kill_before_commit_counts_batch_as_sent() {
     // The claim, the start and the intent take one transaction each, so the fourth is the first
-    // batch.
+    // outcome.
     let trigger = |scenario: &Scenario| gate(END_TXN, 4, Side::Request, &[&scenario.ledger()]);
     let status = kill_at("takeover-uncommitted", trigger, Release::AfterTakeover).await;
-    assert_eq!(dead_letter_headers("", &[&status.sent]).len(), 0);
+    assert_eq!(send_counts(&status), (10, 0, 50));
 }
 
 #[tokio::test]
@@ -227,15 +216,13 @@ async fn kill_between_steps_leaves_the_rest_to_next_replay() {
 }
 
 #[tokio::test]
-async fn zombie_leader_sends_nothing_more() {
+async fn zombie_leader_sends_only_its_uncertain_batch() {
     let scenario = Scenario::with_one_partition("takeover-stopped", 60).await;
     scenario.start_consumer(accept()).await;
-    let held = scenario.kafka.proxy.hold(gate(
-        PRODUCE,
-        2,
-        Side::Request,
-        &[&scenario.ledger(), "redrive.dead_letter"],
-    ));
+    let held = scenario
+        .kafka
+        .proxy
+        .hold(scenario.batch_gate("killed", 2, Side::Request));
     scenario
         .create_replay(
             "killed",
@@ -246,8 +233,14 @@ async fn zombie_leader_sends_nothing_more() {
     scenario.operator.suspend();
     let _second = Operator::start("takeover-stopped", &[]).await;
     let (reason, status) = scenario.until_finished("killed").await;
-    assert_eq!(reason, "Interrupted", "{}", message(&status));
+    assert_eq!(
+        (reason.as_str(), send_counts(&status)),
+        ("Interrupted", (10, 20, 30)),
+        "{}",
+        message(&status)
+    );
     held.release();
+    until_received(&scenario, "killed", 30).await;
     scenario.operator.resume();
     let metrics = || async { scenario.operator.get("/metrics").await.unwrap_or_default() };
     until(

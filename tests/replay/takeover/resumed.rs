@@ -1,9 +1,9 @@
 //! The next operator continues a replay after a graceful shutdown, or after a crash with
 //! `onInterruption: Resume`.
 
-use crate::replay::helpers::{gate, replay_spec, sent_count};
-use crate::support::proxy::{END_TXN, Gate, PRODUCE, Side};
-use crate::support::{Operator, Scenario, accept, message, until};
+use crate::replay::helpers::{gate, replay_spec, send_counts, sent_count, until_received};
+use crate::support::proxy::{END_TXN, Gate, Side};
+use crate::support::{Operator, Scenario, accept, base64, message, until};
 use redrive::api::DLQReplayStatus;
 use serde_json::{Value, json};
 
@@ -23,7 +23,9 @@ async fn resume_after_kill_at(
     scenario.operator.until_exited().await;
     let _second = Operator::start(name, &[]).await;
     let (reason, status) = scenario.until_finished("resumed").await;
+    // A batch that was held on its way to the target arrives only now.
     held.release();
+    until_received(&scenario, "resumed", 60).await;
     let progress = status.progress.clone().unwrap_or_default();
     let expected = if progress.uncertain > 0 {
         "Unsettled"
@@ -53,22 +55,68 @@ fn resume_spec() -> Value {
 
 #[tokio::test]
 async fn resume_does_not_resend_uncertain_messages() {
-    let trigger = |scenario: &Scenario| {
-        gate(
-            PRODUCE,
-            2,
-            Side::Response,
-            &[&scenario.ledger(), "redrive.dead_letter"],
-        )
-    };
+    let trigger = |scenario: &Scenario| scenario.batch_gate("resumed", 2, Side::Request);
     let status = resume_after_kill_at("takeover-resumed", trigger, resume_spec()).await;
-    assert!(!status.uncertain.is_empty());
+    assert_eq!(send_counts(&status), (40, 20, 0));
+}
+
+#[tokio::test]
+async fn batch_that_was_written_before_the_crash_settles() {
+    let trigger = |scenario: &Scenario| scenario.batch_gate("resumed", 2, Side::Response);
+    let status = resume_after_kill_at("takeover-written", trigger, resume_spec()).await;
+    assert_eq!(send_counts(&status), (60, 0, 0));
+}
+
+#[tokio::test]
+async fn resume_leaves_out_later_messages_with_an_uncertain_key() {
+    let name = "takeover-keys";
+    let scenario = Scenario::with_one_partition(name, 0).await;
+    let records = [
+        ("a", "order a"),
+        ("b", "order b"),
+        ("a", "cancel a"),
+        ("c", "order c"),
+    ]
+    .map(|(key, value)| json!({"key": base64(key), "value": base64(value)}));
+    scenario
+        .clients
+        .request("produce", json!({"topic": name, "records": records}))
+        .await;
+    scenario.reject_until(4).await;
+    scenario.start_consumer(accept()).await;
+    let held = scenario
+        .kafka
+        .proxy
+        .hold(scenario.batch_gate("resumed", 1, Side::Request));
+    // At this rate, a batch has two messages.
+    let spec = json!({
+        "action": "Replay", "strategy": "AllAtOnce", "messagesPerSecond": 4, "onInterruption": "Resume",
+    });
+    scenario.create_replay("resumed", spec).await;
+    held.reached().await;
+    scenario.operator.kill();
+    scenario.operator.until_exited().await;
+    held.discard();
+
+    let _second = Operator::start(name, &[]).await;
+    let (reason, status) = scenario.until_finished("resumed").await;
+    let skipped = status.progress.as_ref().map(|progress| progress.skipped);
+    assert_eq!(
+        (reason.as_str(), send_counts(&status), skipped),
+        ("Unsettled", (1, 2, 0), Some(1)),
+        "{}",
+        message(&status)
+    );
+    assert_eq!(scenario.clients.accepted(name).await, ["order c"]);
+    scenario
+        .assert_status_matches_kafka("resumed", &status)
+        .await;
 }
 
 #[tokio::test]
 async fn resume_continues_after_lost_commit_response() {
-    // The transactions are claim, start, intent, batch and intent, so the sixth is the second
-    // batch.
+    // The transactions are claim, start, intent, outcome and intent, so the sixth is the second
+    // outcome.
     let trigger = |scenario: &Scenario| gate(END_TXN, 6, Side::Response, &[&scenario.ledger()]);
     let status = resume_after_kill_at("takeover-answer", trigger, resume_spec()).await;
     assert!(status.uncertain.is_empty());
@@ -76,18 +124,12 @@ async fn resume_continues_after_lost_commit_response() {
 
 #[tokio::test]
 async fn all_at_once_resumes_in_the_same_step() {
-    let trigger = |scenario: &Scenario| {
-        gate(
-            PRODUCE,
-            2,
-            Side::Request,
-            &[&scenario.ledger(), "redrive.dead_letter"],
-        )
-    };
+    let trigger = |scenario: &Scenario| scenario.batch_gate("resumed", 2, Side::Request);
     let spec = json!({
         "action": "Replay", "strategy": "AllAtOnce", "messagesPerSecond": 40, "onInterruption": "Resume",
     });
     let status = resume_after_kill_at("takeover-once", trigger, spec).await;
+    assert_eq!(send_counts(&status), (40, 20, 0));
     assert_eq!(status.steps.len(), 1, "{:?}", status.steps);
 }
 
@@ -110,13 +152,10 @@ async fn graceful_shutdown_hands_over_without_interruption() {
         .await;
     let (reason, status) = scenario.until_finished("resumed").await;
     assert_eq!(reason, "AllSettled", "{}", message(&status));
-    assert_eq!(
-        scenario
-            .replayed("takeover-graceful", "resumed", "read_uncommitted")
-            .await
-            .len(),
-        60
-    );
+    assert_eq!(send_counts(&status), (60, 0, 0));
+    scenario
+        .assert_status_matches_kafka("resumed", &status)
+        .await;
 }
 
 #[tokio::test]
@@ -124,13 +163,10 @@ async fn graceful_shutdown_finishes_the_batch_in_flight() {
     let name = "replay-graceful";
     let scenario = Scenario::with_one_partition(name, 60).await;
     scenario.start_consumer(accept()).await;
-    let contains = vec![scenario.ledger(), "redrive.dead_letter".into()];
-    let held = scenario.kafka.proxy.hold(Gate {
-        api: PRODUCE,
-        contains,
-        nth: 2,
-        side: Side::Response,
-    });
+    let held = scenario
+        .kafka
+        .proxy
+        .hold(scenario.batch_gate("resumed", 2, Side::Response));
     scenario
         .create_replay("resumed", replay_spec(json!({})))
         .await;
@@ -156,7 +192,7 @@ async fn graceful_shutdown_finishes_the_batch_in_flight() {
             .await
             .len(),
         30,
-        "the batch in flight is committed"
+        "the batch in flight is sent, and no other"
     );
     let _second = Operator::start(name, &[]).await;
     let (reason, status) = scenario.until_finished("resumed").await;
