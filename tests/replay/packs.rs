@@ -283,9 +283,9 @@ async fn record_that_returns_after_packing_keeps_its_origin_and_attempts() {
     scenario.restart_with(&[]).await;
     assert_eq!(answers(&scenario).await, before);
 
-    // The first run wrote offset 4 for offset 0, which now has a duplicate dead letter too.
+    // The first run wrote offset 3 for offset 0, which now has a duplicate dead letter too.
     scenario.restart_with(&[]).await;
-    let records = [0, 4].map(|offset| forged_dead_letter(name, name, 0, offset, json!({})));
+    let records = [0, 3].map(|offset| forged_dead_letter(name, name, 0, offset, json!({})));
     let request = json!({"topic": scenario.dead_letter_topic(), "records": records});
     scenario.clients.request("produce", request).await;
     scenario.until_open(name, 1).await;
@@ -338,7 +338,7 @@ async fn stalled_packing_is_reported_until_it_recovers() {
 /// has sent again.
 async fn add_neighbor(scenario: &Scenario, world: &World) -> String {
     let group = format!("{}-second", scenario.name);
-    let offset = json!({"group": group, "topic": scenario.name, "partition": 0, "offset": 3});
+    let offset = json!({"group": group, "topic": scenario.name, "partition": 0, "offset": 2});
     scenario.clients.request("alterShareOffsets", offset).await;
     world
         .apply(
