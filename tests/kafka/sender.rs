@@ -1,5 +1,7 @@
 //! Transactional sends to a real broker: commits, aborts and fencing.
 
+mod delivery;
+
 use super::helpers::{TestTopic, offsets};
 use crate::support::proxy::{END_TXN, Gate, Side};
 use crate::support::{Kafka, SeededRng};
