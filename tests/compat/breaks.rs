@@ -3,9 +3,9 @@
 
 use serde_json::Value;
 
-/// Every entry is now written in this format. The releases chose the oldest that could hold it, so
-/// the same entry differs from theirs only in its `v`.
-pub const WRITTEN_FORMAT: u32 = 5;
+/// Every entry is now written in this format. The releases chose the oldest that could hold it,
+/// and refuse this one, because they would resend a plain batch that they do not find.
+pub const WRITTEN_FORMAT: u32 = 6;
 
 /// The consent to pack is gone, and with it its flag, variable, chart value and Event, and the
 /// ledger header that told which operators could read packs.
@@ -68,7 +68,9 @@ pub fn sort_problems(replay: &mut Value) {
     }
 }
 
-/// Whether this leaf of plugin-output.json is gone. New previews have no `subtype`.
+/// Whether this leaf of plugin-output.json is gone. New previews have no `subtype`, and `create`
+/// sets a share group's isolation level only with `--read-committed`.
 pub fn is_removed_leaf(leaf: &str) -> bool {
     leaf.ends_with(".preview.problems[].subtype:string")
+        || leaf == ".items[].spec.groupConfig.share.isolation.level:string"
 }

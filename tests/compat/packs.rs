@@ -1,6 +1,7 @@
 //! A released version's packs are read whole. Packing a stored ledger changes none of its
 //! answers.
 
+use super::breaks::WRITTEN_FORMAT;
 use super::plugin::{Session, current_plugin};
 use super::queue::Queue;
 use super::stored::{dead_letter_topic_id, expand_offset_sets, restore_ledger, string_at};
@@ -204,7 +205,7 @@ async fn assert_nothing_is_sent_again(queue: &Queue, applied: Vec<DLQReplay>) {
 
 /// This marker makes an operator that cannot read packs refuse the queue.
 #[tokio::test]
-async fn every_queue_of_a_packed_ledger_has_an_entry_in_format_5() {
+async fn every_queue_of_a_packed_ledger_has_a_format_marker() {
     let (name, neighbor) = ("compat-packed", "compat-packed-neighbor");
     let (mut scenario, mut backfill) = empty_queue(name).await;
     let world = World {
@@ -237,6 +238,6 @@ async fn every_queue_of_a_packed_ledger_has_an_entry_in_format_5() {
             .rfind(|record| record.key.as_ref() == Some(&key))
             .and_then(|record| record.value.as_ref());
         let marker: Value = serde_json::from_slice(marker.expect(queue)).expect("JSON");
-        assert_eq!(marker["v"], 5, "{queue}");
+        assert_eq!(marker["v"], WRITTEN_FORMAT, "{queue}");
     }
 }
