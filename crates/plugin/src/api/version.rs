@@ -86,9 +86,9 @@ mod tests {
             "message": "DLQQuery in version \"v1alpha1\" cannot be handled as a DLQQuery: strict \
                         decoding error: unknown field \"spec.why\"",
         });
-        let refusal = kube::Error::Api(serde_json::from_value(status).expect("a status"));
+        let rejection = kube::Error::Api(serde_json::from_value(status).expect("a status"));
         for failure in [
-            Failure::from_kube("query orders", &refusal),
+            Failure::from_kube("query orders", &rejection),
             PagerError::Outdated.into(),
         ] {
             assert_eq!(failure.message, Failure::outdated().message);
