@@ -1057,7 +1057,7 @@ spec:
                 x-kubernetes-list-type: map
               inDoubt:
                 description: >-
-                  Offsets of dead letters whose transaction outcome is not known yet. No replay
+                  Offsets of dead letters in a batch whose outcome is not recorded yet. No replay
                   selects them until it is.
                 items:
                   properties:
@@ -2303,7 +2303,7 @@ spec:
                     minimum: 0
                     type: integer
                   inDoubt:
-                    description: Messages in a transaction whose outcome is not known yet.
+                    description: Messages in a batch whose outcome is not recorded yet.
                     format: int64
                     maximum: 9007199254740991
                     minimum: 0
@@ -2341,7 +2341,7 @@ spec:
                     minimum: 0
                     type: integer
                   sent:
-                    description: Messages sent in a committed transaction.
+                    description: Messages that were written to the target.
                     format: int64
                     maximum: 9007199254740991
                     minimum: 0
@@ -2362,9 +2362,7 @@ spec:
                     minimum: 0
                     type: integer
                   uncertain:
-                    description: >-
-                      Messages in an aborted transaction. Consumers with read_uncommitted may have
-                      received them.
+                    description: Messages whose send was interrupted. They may or may not have been delivered.
                     format: int64
                     maximum: 9007199254740991
                     minimum: 0
@@ -2639,7 +2637,7 @@ spec:
                     minimum: 0
                     type: integer
                   sent:
-                    description: Messages of the step that were sent in a committed transaction.
+                    description: Messages of the step that were written to the target.
                     format: int64
                     maximum: 9007199254740991
                     minimum: 0
@@ -2702,7 +2700,7 @@ spec:
                       minimum: 0
                       type: integer
                     sent:
-                      description: Messages of the step that were sent in a committed transaction.
+                      description: Messages of the step that were written to the target.
                       format: int64
                       maximum: 9007199254740991
                       minimum: 0
@@ -2750,8 +2748,8 @@ spec:
                 x-kubernetes-list-type: atomic
               uncertain:
                 description: >-
-                  Offsets of dead letters whose transaction was aborted. Consumers with
-                  read_uncommitted may have received them, so they are unconfirmed.
+                  Offsets of dead letters whose send was interrupted. They may or may not have
+                  been delivered, so they are unconfirmed.
                 items:
                   properties:
                     partition:
