@@ -86,7 +86,7 @@ test-version: rust-tools kafka
 # Each benchmark runs in its own process, so that its brokers stop before the next one starts. BENCH selects benchmarks
 # (docs/performance.md); `soak` and `busy` run only when they are named. By default they measure the binaries that the image ships,
 # which take half an hour to build. REDRIVE_OPERATOR and REDRIVE_PLUGIN select other binaries.
-BENCH ?= sending transactions concurrent load age takeover previewing partitions applications originals reordering querying explaining filtering finding direct editing masking painting declaring
+BENCH ?= sending producing concurrent load age takeover previewing partitions applications originals reordering querying explaining filtering finding direct editing masking painting declaring
 RUNS ?= 1
 # Of the benchmarks' own code, only the parts that write to Kafka need to be fast. Optimizing the rest would double the build.
 bench_profile := $(foreach crate,redrive-kafka redrive-ledger,--config profile.dev.package.$(crate).opt-level=3)
