@@ -147,6 +147,7 @@ impl<K: Kind> Workload for Actors<K> {
         "a message stayed open",
         "a returned message was resent",
         "a message was reopened",
+        "a record arrived after its recovery",
         "a message went through the replay topic",
     ];
     const FAULTS: &[Fault<Self>] = &[];
@@ -291,6 +292,9 @@ impl<K: Kind> World<Actors<K>> {
             [0, 0, 0, 0, 1, 2]
         };
         self.faults = FaultPlan::new(self.rng.pick(&counts), 8, 4);
+        if self.rng.one_in(6) {
+            self.crash_at_next_batch();
+        }
     }
 
     fn end_faults(&mut self) {

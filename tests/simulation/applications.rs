@@ -93,6 +93,7 @@ impl Workload for Applications {
         "WithinTolerance",
         "MessagesReturned",
         "NoneSettled",
+        "a record arrived after its recovery",
         "a returned message was resent",
     ];
     const FAULTS: &[Fault<Self>] = faults::ALL;
@@ -114,6 +115,9 @@ impl Workload for Applications {
             world.rng.pick(&[4, 8, 16]),
             world.rng.pick(&[6, 12]),
         );
+        if world.rng.one_in(4) {
+            world.crash_at_next_batch();
+        }
         for _ in 0..world.rng.within(1..4) {
             let behaviors = [
                 Behavior::Accepts,

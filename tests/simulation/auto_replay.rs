@@ -72,6 +72,7 @@ impl Workload for AutoReplays {
         "a run waited for its turn",
         "an old run was deleted",
         "a run was packed",
+        "a record arrived after its recovery",
         "a key was replayed across runs",
     ];
     const FAULTS: &[Fault<Self>] = &[
@@ -88,6 +89,9 @@ impl Workload for AutoReplays {
             world.api.queues.objects[GROUP].status.is_some()
         });
         world.faults = faults;
+        if world.rng.one_in(4) {
+            world.crash_at_next_batch();
+        }
         world.run_outage();
         world.run_until("every message is sent or parked", |world| {
             world.has_recovered()
@@ -191,6 +195,7 @@ impl World<AutoReplays> {
 
     fn suspend(&mut self, duration: Millis) {
         self.api.queues.edit(GROUP, |spec| spec.suspend = true);
+        self.outages.forbid_retries(duration);
         self.schedule(duration, |world| {
             world.api.queues.edit(GROUP, |spec| spec.suspend = false)
         });

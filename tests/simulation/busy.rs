@@ -73,8 +73,9 @@ fn cost_of_a_run(world: &mut World<Service>) {
     assert_eq!(finish_next_run(world), ["Sending", "AllSettled"]);
     let opened = world.network.connections_opened() - opened_before;
     trace(format!("RESULT {opened} connections were opened"));
-    // The sender has one connection for its coordinator, one for metadata and three for records.
-    assert!(opened <= 5, "{opened} connections were opened");
+    // The ledger's producer has one connection each for its coordinator, metadata and records. The
+    // target's has one for metadata and three for records.
+    assert!(opened <= 7, "{opened} connections were opened");
 }
 
 scenario!(run_scans_once, []);

@@ -3,6 +3,7 @@
 
 mod admin;
 mod consumer_group;
+mod idempotence;
 mod logs;
 mod pair;
 mod quotas;

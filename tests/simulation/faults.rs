@@ -3,7 +3,7 @@
 
 pub mod outages;
 
-use super::kafka::wire::{Quota, api_key, is_probe};
+use super::kafka::wire::{Quota, api_key, idempotent_records, is_probe};
 use super::network::NetworkFault::{
     self, DelayedRequest, DelayedResponse, DuplicateResponse, HalfOpen, LostRequest, LostResponse,
     OrphanedRequest,
@@ -12,7 +12,12 @@ use super::network::{InFlightRequest, Network};
 use super::operators::Operator;
 use super::system::{Millis, now, trace};
 use super::world::{Workload, World};
+use kafka_protocol::ResponseError::{
+    self, MessageTooLarge, NotEnoughReplicasAfterAppend, NotLeaderOrFollower, RequestTimedOut,
+    TopicAuthorizationFailed,
+};
 use kafka_protocol::messages::ApiKey::{Fetch, Metadata, Produce};
+use kafka_protocol::records::Record;
 
 /// The name of a fault in the trace, and the function that injects it for a given duration.
 pub type Fault<W> = (&'static str, fn(&mut World<W>, Millis));
@@ -33,8 +38,21 @@ const NETWORK_FAULTS: [(&str, NetworkFault); 7] = [
     ("a connection goes half-open", HalfOpen),
 ];
 
+/// A fault that waits for the next request with replayed records. Few requests have any, so random
+/// faults rarely strike there.
+#[derive(Clone, Copy, Debug)]
+pub struct BatchFault {
+    pub network: NetworkFault,
+    pub delay: Millis,
+    /// Whether the leader crashes once it has written the request.
+    pub crashes: bool,
+}
+
 #[derive(Default)]
 pub struct FaultPlan {
+    pub next_batch: Option<BatchFault>,
+    /// The records of the last request that a [`BatchFault`] struck.
+    pub struck_records: Vec<Record>,
     remaining: i64,
     /// One in this many writes triggers a fault.
     odds: u64,
@@ -51,7 +69,7 @@ impl FaultPlan {
             remaining: max_faults,
             odds,
             warmup_writes,
-            all_ended_at: 0,
+            ..Self::default()
         }
     }
 
@@ -103,11 +121,39 @@ impl<W: Workload> World<W> {
         }),
     ];
 
+    /// The faults that affect only replayed records.
+    const BATCH_FAULTS: &'static [Fault<W>] = &[
+        ("leaders fail after they append", World::fail_after_append),
+        ("the permission to write is revoked", |world, duration| {
+            world.reject_batches(TopicAuthorizationFailed, duration)
+        }),
+        ("a size limit rejects every batch", |world, duration| {
+            world.reject_batches(MessageTooLarge, duration)
+        }),
+        ("the next batch gets no response", |world, delay| {
+            let network = world
+                .rng
+                .pick(&[LostRequest, OrphanedRequest, LostResponse]);
+            world.faults.next_batch = Some(BatchFault {
+                network,
+                delay,
+                crashes: false,
+            });
+        }),
+        ("the next batch outlives its leader", |world, _| {
+            world.crash_at_next_batch()
+        }),
+    ];
+
+    fn all_faults() -> Vec<Fault<W>> {
+        let batch_faults = if W::REPLAYS { Self::BATCH_FAULTS } else { &[] };
+        [Self::FAULTS, batch_faults, W::FAULTS].concat()
+    }
+
     pub fn fault_names() -> impl Iterator<Item = &'static str> {
-        Self::FAULTS
-            .iter()
-            .chain(W::FAULTS)
-            .map(|(name, _)| *name)
+        Self::all_faults()
+            .into_iter()
+            .map(|(name, _)| name)
             .chain(NETWORK_FAULTS.map(|(name, _)| name))
     }
 
@@ -127,6 +173,36 @@ impl<W: Workload> World<W> {
             // Raise the probability, so that faults often coincide.
             odds = 3;
         }
+        self.strike_batch(request);
+    }
+
+    /// The longer delays end after the next leader's recovery.
+    pub fn crash_at_next_batch(&mut self) {
+        self.faults.next_batch = Some(BatchFault {
+            network: OrphanedRequest,
+            delay: self.rng.pick(&[1, 1, 3500, 6000, 9000]),
+            crashes: true,
+        });
+    }
+
+    fn strike_batch(&mut self, request: &mut InFlightRequest) {
+        let Some(fault) = self.faults.next_batch else {
+            return;
+        };
+        let records = idempotent_records(&request.frame);
+        if records.is_empty() {
+            return;
+        }
+
+        trace(format!("the batch meets its {fault:?}"));
+        self.faults.next_batch = None;
+        self.faults.struck_records = records;
+        self.faults.all_ended_at = self.faults.all_ended_at.max(now() + fault.delay);
+        self.outages.add_delay(0);
+        request.fault = Some((fault.network, fault.delay));
+        if fault.crashes {
+            self.operators.crash_leader();
+        }
     }
 
     fn inject_fault(&mut self, request: &mut InFlightRequest, duration: Millis) {
@@ -142,7 +218,7 @@ impl<W: Workload> World<W> {
                 LostRequest | OrphanedRequest | LostResponse | DuplicateResponse => 0,
             });
         } else {
-            let (name, inject) = self.rng.pick(&[Self::FAULTS, W::FAULTS].concat());
+            let (name, inject) = self.rng.pick(&Self::all_faults());
             announce(name);
             inject(self, duration);
         }
@@ -187,6 +263,23 @@ impl<W: Workload> World<W> {
             trace(format!("broker {broker} is back"));
             world.kafka.brokers[broker] = true;
         });
+    }
+
+    fn fail_after_append(&mut self, duration: Millis) {
+        let errors = [
+            NotLeaderOrFollower,
+            NotEnoughReplicasAfterAppend,
+            RequestTimedOut,
+        ];
+        self.outages.add_delay(duration);
+        self.kafka.error_after_append = Some(self.rng.pick(&errors));
+        self.schedule(duration, |world| world.kafka.error_after_append = None);
+    }
+
+    pub fn reject_batches(&mut self, error: ResponseError, duration: Millis) {
+        self.outages.forbid_retries(duration);
+        self.kafka.rejection = Some(error);
+        self.schedule(duration, |world| world.kafka.rejection = None);
     }
 
     fn throttle(&mut self, duration: Millis) {

@@ -100,6 +100,12 @@ pub struct Kafka {
     pub changes: Vec<AdminChange>,
     pub quota: Option<wire::Quota>,
     pub topic_faults: BTreeMap<String, TopicFault>,
+    /// Leaders reject every plain idempotent batch with this error, even a duplicate.
+    pub rejection: Option<ResponseError>,
+    /// Leaders append every plain idempotent batch, and then respond with this error.
+    pub error_after_append: Option<ResponseError>,
+    /// How old the timestamps of the application's new records are.
+    pub record_age: Millis,
     /// Events that have not been written to the trace yet.
     pub events: Vec<String>,
     produced: u32,
@@ -128,6 +134,9 @@ impl Kafka {
             changes: Vec::new(),
             quota: None,
             topic_faults: BTreeMap::new(),
+            rejection: None,
+            error_after_append: None,
+            record_age: 0,
             events: Vec::new(),
             produced: 0,
             rng,
@@ -196,7 +205,10 @@ impl Kafka {
 
     pub fn produce_with_headers(&mut self, names: &[&str]) {
         self.produced += 1;
-        let mut record = record(Some(format!("m{}", self.produced).into()), self.now);
+        let mut record = record(
+            Some(format!("m{}", self.produced).into()),
+            self.now - self.record_age,
+        );
         record.headers.extend(
             names
                 .iter()

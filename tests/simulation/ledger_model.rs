@@ -19,20 +19,22 @@ const UID: &str = "u";
 /// Every dead letter whose offset is divisible by this is unsendable.
 const UNSENDABLE: i64 = 17;
 
-/// What happens to one transaction and its sender.
+/// What happens to one batch and its sender.
 #[derive(Clone, Copy, Debug, PartialEq)]
 enum Scenario {
-    Commits,
-    /// The producer fails after this percentage of the records, and the same process continues.
-    Fails(u64),
-    /// The transaction commits but the response is lost, and the same process continues.
+    Succeeds,
+    /// A broker rejects what follows this percentage of the records.
+    Rejected(u64),
+    /// This percentage of the records is written, the others are delayed, and no response comes.
+    /// The same process continues.
+    Unclear(u64),
+    /// The outcome commits but the response is lost, and the same process continues.
     ResponseLost,
-    /// The owner crashes after this percentage of the records, and another takes over.
+    /// Like `Unclear`, but the owner crashes, and another takes over.
     OwnerDies(u64),
-    /// The owner crashes while the commit is in flight, and the commit succeeds.
+    /// The owner crashes while the outcome's commit is in flight, and the commit succeeds.
     OwnerDiesCommitting,
-    /// The owner stalls after this percentage of the records, and another takes over until it
-    /// wakes.
+    /// Like `Unclear`, but the owner stalls, and another takes over until it wakes.
     OwnerStalls(u64),
 }
 
@@ -40,35 +42,47 @@ enum Scenario {
 struct Tick {
     scenario: Scenario,
     batch_size: u64,
-    /// Whether the next intent is committed with the batch, as it is at high rates.
+    /// Whether the next intent is committed with the outcome, as it is at high rates.
     pipelined: bool,
     hands_over: bool,
     returns: bool,
     cancel: bool,
     /// Whether a stalled owner regains the topic, with its stale in-memory state.
     wakes: bool,
+    /// Whether the delayed records arrive.
+    delivers_late: bool,
 }
 
 fn tick() -> impl Strategy<Value = Tick> {
     let scenario = prop_oneof![
-        20 => Just(Scenario::Commits),
-        1 => (0u64..101).prop_map(Scenario::Fails),
+        20 => Just(Scenario::Succeeds),
+        1 => (0u64..101).prop_map(Scenario::Rejected),
+        1 => (0u64..101).prop_map(Scenario::Unclear),
         1 => Just(Scenario::ResponseLost),
         1 => (0u64..101).prop_map(Scenario::OwnerDies),
         1 => Just(Scenario::OwnerDiesCommitting),
         1 => (0u64..101).prop_map(Scenario::OwnerStalls),
     ];
     let rarely = |weight| prop::bool::weighted(weight);
-    let chances = (rarely(0.03), rarely(0.003), rarely(0.003), rarely(0.2));
+    let chances = (
+        rarely(0.03),
+        rarely(0.003),
+        rarely(0.003),
+        rarely(0.2),
+        rarely(0.1),
+    );
     (scenario, 1u64..15, any::<bool>(), chances).prop_map(
-        |(scenario, batch_size, pipelined, (hands_over, returns, cancel, wakes))| Tick {
-            scenario,
-            batch_size,
-            pipelined,
-            hands_over,
-            returns,
-            cancel,
-            wakes,
+        |(scenario, batch_size, pipelined, (hands_over, returns, cancel, wakes, delivers_late))| {
+            Tick {
+                scenario,
+                batch_size,
+                pipelined,
+                hands_over,
+                returns,
+                cancel,
+                wakes,
+                delivers_late,
+            }
         },
     )
 }
@@ -77,7 +91,13 @@ fn tick() -> impl Strategy<Value = Tick> {
 #[derive(Clone, Copy, Debug)]
 struct TargetRecord {
     dlq_offset: i64,
-    committed: bool,
+    /// Whether it arrived after its batch was recovered.
+    is_late: bool,
+}
+
+struct Batch {
+    intent: Intent,
+    skipped: PartitionSets,
 }
 
 /// The process that sends.
@@ -85,8 +105,8 @@ struct Owner {
     account: Account,
     index: SentIndex,
     canary: Canary,
-    /// The dead letters that the recorded intent covers and that are not yet sent or skipped.
-    intended: Vec<i64>,
+    /// The next batch, if its intent was committed with the last outcome.
+    intended: Option<Batch>,
     batches: u32,
 }
 
@@ -94,6 +114,10 @@ struct World {
     policy: Policy,
     selected: i64,
     target: Vec<TargetRecord>,
+    /// The dead letters whose records are still on their way.
+    delayed: Vec<i64>,
+    /// The dead letters whose records were ever delayed, or that a lost owner was about to send.
+    doubtful: PartitionSets,
     ledger: Vec<LedgerEntry>,
     owner: Owner,
     stalled: Option<Owner>,
@@ -148,7 +172,7 @@ impl World {
             account,
             index: SentIndex::default(),
             canary,
-            intended: Vec::new(),
+            intended: None,
             batches: 0,
         };
         let target = Vec::new();
@@ -157,6 +181,8 @@ impl World {
             policy,
             selected,
             target,
+            delayed: Vec::new(),
+            doubtful: PartitionSets::new(),
             ledger,
             owner,
             stalled: None,
@@ -174,43 +200,57 @@ impl World {
         history
     }
 
-    /// Models recovery: messages that have an intent but no outcome become uncertain if they are on
-    /// the target.
-    fn take_over(&mut self) {
+    /// Models recovery: the messages of an open intent are sent if they are on the target, and
+    /// otherwise uncertain, unless this process knows that it has not `attempted` them.
+    fn take_over(&mut self, attempted: bool) {
         let history = self.history();
-        let Some(replay) = history.replay(UID).in_memory() else {
+        let Some((replay, intent)) = history.open_intents().next() else {
             return;
         };
-        let open = replay.unresolved();
-        let is_open = |dlq_offset: i64| open.values().any(|set| set.contains(dlq_offset));
-        let aborted = self
-            .target
-            .iter()
-            .enumerate()
-            .filter(|(_, record)| !record.committed && is_open(record.dlq_offset));
-        let moves = moves(
-            &aborted
-                .map(|(offset, record)| (record.dlq_offset, offset as i64))
-                .collect::<Vec<_>>(),
-        );
-        if !moves.is_empty() {
-            let step = replay.intent.as_ref().map_or(0, |intent| intent.step);
-            let number = replay.uncertain.len() as u32;
-            let unlocated = PartitionSets::new();
+        let mut unlocated = replay.unresolved();
+        let records = self.target.iter().map(|record| record.dlq_offset).zip(0..);
+        let found: Vec<_> = records
+            .filter(|(dlq_offset, _)| unlocated.remove(0, *dlq_offset))
+            .collect();
+        if attempted && unlocated.count() > 0 {
             self.ledger.push(LedgerEntry::Uncertain(Uncertain {
                 uid: UID.into(),
-                step,
-                number,
-                moves,
+                step: intent.step,
+                number: replay.uncertain.len() as u32,
+                moves: Vec::new(),
                 unlocated,
+                planned: Vec::new(),
                 at: 0,
             }));
+        }
+        self.close(
+            intent,
+            next_batch_number(replay),
+            &found,
+            PartitionSets::new(),
+        );
+    }
+
+    fn close(&mut self, intent: &Intent, batch: u32, sent: &[(i64, i64)], skipped: PartitionSets) {
+        let outcome = Outcome {
+            uid: UID.into(),
+            step: intent.step,
+            batch,
+            moves: moves(sent),
+            skipped,
+            at: 0,
+        };
+        if !sent.is_empty() || outcome.skipped.count() > 0 {
+            self.ledger.push(LedgerEntry::Outcome(outcome));
+        }
+        if (sent.len() as u64) < intent.dlq_offsets.count() {
+            self.ledger.push(LedgerEntry::Intent(intent.withdrawn()));
         }
     }
 
     /// Continues in the same process with a new producer.
-    fn rejoin(&mut self) {
-        self.take_over();
+    fn rejoin(&mut self, attempted: bool) {
+        self.take_over(attempted);
         let history = self.history();
         let Some(replay) = history.replay(UID).in_memory() else {
             return;
@@ -223,13 +263,13 @@ impl World {
         owner
             .canary
             .record_batch(sent, left_out(&owner.account) - before, 0);
-        owner.intended.clear();
+        owner.intended = None;
         owner.batches = next_batch_number(&replay).max(owner.batches + 1);
     }
 
     /// Switches to a new process that knows only the ledger, and returns the previous owner.
     fn replace_owner(&mut self) -> Option<Owner> {
-        self.take_over();
+        self.take_over(true);
         let history = self.history();
         let replay = history.replay(UID).in_memory()?;
         let mut account = Account::new(sets(0..self.selected), PartitionSets::new());
@@ -245,7 +285,7 @@ impl World {
             account,
             index,
             canary,
-            intended: Vec::new(),
+            intended: None,
             batches,
         };
         Some(std::mem::replace(&mut self.owner, owner))
@@ -261,14 +301,25 @@ impl World {
     }
 
     fn advance(&mut self, tick: &Tick) {
+        if tick.delivers_late {
+            let late = self.delayed.drain(..);
+            self.target.extend(late.map(|dlq_offset| TargetRecord {
+                dlq_offset,
+                is_late: true,
+            }));
+        }
         if self.finished {
             return;
+        }
+        // A batch whose intent is committed follows at once.
+        if let Some(batch) = self.owner.intended.take() {
+            return self.send(batch, tick);
         }
         if tick.wakes
             && let Some(owner) = self.stalled.take()
         {
             self.owner = owner;
-            return self.rejoin();
+            return self.rejoin(true);
         }
         if tick.hands_over {
             self.ledger.push(LedgerEntry::Release(Release {
@@ -308,134 +359,108 @@ impl World {
         ) {
             CanaryAction::BeginStep { number, size } => {
                 self.owner.canary.record_step_started(number, size, 0);
-                self.owner.intended.clear();
             }
-            CanaryAction::Send { .. } if self.owner.intended.is_empty() => self.intend(),
-            CanaryAction::Send { at_most } => self.send(at_most, tick),
+            CanaryAction::Send { at_most } => {
+                let batch = self.intend(tick.batch_size.min(at_most), 0);
+                self.send(batch, tick);
+            }
             CanaryAction::Finish(_) => self.end(),
             CanaryAction::Watch | CanaryAction::Pause | CanaryAction::Hold => {}
         }
     }
 
-    /// Covers only part of a step, so that a step has several intents.
-    fn next_intent(&self, skip: usize, at_most: u64) -> (Vec<i64>, Intent) {
-        let pending: Vec<i64> = dlq_offsets(&self.owner.account.remaining())
-            .into_iter()
-            .skip(skip)
-            .take(at_most.min(20) as usize)
-            .collect();
-        let (step, size) = self
-            .owner
-            .canary
-            .step()
-            .map_or((0, 0), |step| (step.number, step.size));
-        let dlq_offsets = sets(pending.clone());
-        (
-            pending,
-            Intent {
-                uid: UID.into(),
-                step,
-                size,
-                dlq_offsets,
-                ..Intent::default()
-            },
-        )
-    }
-
-    fn intend(&mut self) {
-        let rest = self
-            .owner
-            .canary
-            .step()
-            .map_or(0, |step| step.size - step.sent - step.left_out);
-        let (pending, intent) = self.next_intent(0, rest);
-        self.ledger.push(LedgerEntry::Intent(intent));
-        self.owner.intended = pending;
-    }
-
-    fn send(&mut self, at_most: u64, tick: &Tick) {
-        let size = tick
-            .batch_size
-            .min(at_most)
-            .min(self.owner.intended.len() as u64) as usize;
-        let batch: Vec<i64> = self.owner.intended.iter().take(size).copied().collect();
-        let (skipped, sendable): (Vec<i64>, Vec<i64>) = batch
-            .iter()
-            .partition(|dlq_offset| *dlq_offset % UNSENDABLE == 0);
-        let left = at_most - size as u64;
-        let runs_out = size == self.owner.intended.len() && tick.pipelined && left > 0;
-        let pipelined = runs_out.then(|| self.next_intent(size, left));
-        let append_count = match tick.scenario {
-            Scenario::Fails(percent)
-            | Scenario::OwnerDies(percent)
-            | Scenario::OwnerStalls(percent) => sendable.len() as u64 * percent / 100,
-            _ => sendable.len() as u64,
+    /// Commits the intent for the `size` remaining dead letters that follow the first `skip`.
+    fn intend(&mut self, size: u64, skip: u64) -> Batch {
+        let remaining = dlq_offsets(&self.owner.account.remaining()).into_iter();
+        let next = remaining.skip(skip as usize).take(size as usize);
+        let (skipped, sendable): (Vec<_>, Vec<_>) = next.partition(|it| it % UNSENDABLE == 0);
+        let step = self.owner.canary.step().expect("a step");
+        let intent = Intent {
+            uid: UID.into(),
+            step: step.number,
+            size: step.size,
+            dlq_offsets: sets(sendable),
+            producer_id: Some(1),
+            ..Intent::default()
         };
-        let first = self.target.len();
-        let committed = matches!(
-            tick.scenario,
-            Scenario::Commits | Scenario::ResponseLost | Scenario::OwnerDiesCommitting
-        );
-        let appended = sendable
-            .iter()
-            .take(append_count as usize)
-            .map(|dlq_offset| TargetRecord {
-                dlq_offset: *dlq_offset,
-                committed,
-            });
-        self.target.extend(appended);
-        let placements: Vec<_> = sendable
-            .iter()
-            .enumerate()
-            .map(|(i, dlq_offset)| (*dlq_offset, (first + i) as i64))
-            .collect();
-        if committed {
-            self.ledger.push(LedgerEntry::Outcome(Outcome {
-                uid: UID.into(),
-                step: self.owner.canary.step().map_or(0, |step| step.number),
-                batch: self.owner.batches,
-                moves: moves(&placements),
-                skipped: sets(skipped.clone()),
-                at: 0,
-            }));
-            self.ledger.extend(
-                pipelined
-                    .iter()
-                    .map(|(_, intent)| LedgerEntry::Intent(intent.clone())),
-            );
+        self.ledger.push(LedgerEntry::Intent(intent.clone()));
+        Batch {
+            intent,
+            skipped: sets(skipped),
         }
+    }
+
+    fn send(&mut self, Batch { intent, skipped }: Batch, tick: &Tick) {
+        use Scenario::*;
+        let mut written = dlq_offsets(&intent.dlq_offsets);
+        let unwritten = match tick.scenario {
+            Rejected(percent) | Unclear(percent) | OwnerDies(percent) | OwnerStalls(percent) => {
+                written.split_off(written.len() * percent as usize / 100)
+            }
+            Succeeds | ResponseLost | OwnerDiesCommitting => Vec::new(),
+        };
+        let placements: Vec<_> = written
+            .iter()
+            .copied()
+            .zip(self.target.len() as i64..)
+            .collect();
+        let records = written.into_iter();
+        self.target.extend(records.map(|dlq_offset| TargetRecord {
+            dlq_offset,
+            is_late: false,
+        }));
+
+        let mut next = None;
+        if matches!(tick.scenario, Unclear(_) | OwnerDies(_) | OwnerStalls(_)) {
+            self.doubtful.add(&sets(unwritten.clone()));
+            self.delayed.extend(unwritten);
+        } else {
+            self.close(&intent, self.owner.batches, &placements, skipped.clone());
+            let size = intent.dlq_offsets.count() + skipped.count();
+            let step = self.owner.canary.step().expect("a step");
+            let left = step.size.saturating_sub(step.sent + step.left_out + size);
+            if tick.pipelined && unwritten.is_empty() && left > 0 {
+                next = Some(self.intend(tick.batch_size.min(left), size));
+            }
+        }
+
         match tick.scenario {
-            Scenario::Commits => self.note_sent(
-                &placements,
-                &skipped,
-                size,
-                pipelined.map(|(pending, _)| pending),
-            ),
-            Scenario::Fails(_) | Scenario::ResponseLost => self.rejoin(),
-            Scenario::OwnerDies(_) | Scenario::OwnerDiesCommitting => drop(self.replace_owner()),
-            Scenario::OwnerStalls(_) => self.stalled = self.replace_owner(),
+            Succeeds | Rejected(_) => self.note_sent(&placements, &skipped, next),
+            Unclear(_) => self.rejoin(true),
+            ResponseLost => self.rejoin(false),
+            OwnerDies(_) | OwnerDiesCommitting => {
+                if let Some(batch) = next {
+                    self.doubtful.add(&batch.intent.dlq_offsets);
+                }
+                drop(self.replace_owner());
+            }
+            OwnerStalls(_) => self.stalled = self.replace_owner(),
         }
     }
 
     fn note_sent(
         &mut self,
         placements: &[(i64, i64)],
-        skipped: &[i64],
-        size: usize,
-        pipelined: Option<Vec<i64>>,
+        skipped: &PartitionSets,
+        next: Option<Batch>,
     ) {
         let owner = &mut self.owner;
         for moved in moves(placements) {
             owner.account.add_sent(&moved);
             owner.index.add(&moved);
         }
-        owner.account.add_skipped(&sets(skipped.to_vec()));
-        owner.intended.drain(..size);
+        owner.account.add_skipped(skipped);
         owner.batches += 1;
         owner
             .canary
-            .record_batch(placements.len() as u64, skipped.len() as u64, 0);
-        owner.intended = pipelined.unwrap_or_else(|| std::mem::take(&mut owner.intended));
+            .record_batch(placements.len() as u64, skipped.count(), 0);
+        owner.intended = next;
+    }
+
+    /// The dead letters whose records arrived before any recovery of their batch.
+    fn written_in_time(&self) -> PartitionSets {
+        let in_time = self.target.iter().filter(|record| !record.is_late);
+        sets(in_time.map(|record| record.dlq_offset))
     }
 
     fn check(&self) -> Result<(), TestCaseError> {
@@ -449,16 +474,15 @@ impl World {
         let Some(replay) = history.replay(UID).in_memory() else {
             return Ok(());
         };
-        let committed = sets(
-            self.target
-                .iter()
-                .filter(|record| record.committed)
-                .map(|record| record.dlq_offset),
-        );
         prop_assert_eq!(
             replay.sent(),
-            committed,
-            "the ledger lists exactly what was committed"
+            self.written_in_time(),
+            "the ledger lists exactly what was written in time"
+        );
+        prop_assert_eq!(
+            dlq_offsets(&replay.uncertain_offsets()),
+            dlq_offsets(&self.doubtful),
+            "exactly the messages that may still arrive are uncertain"
         );
         let account = &self.owner.account;
         let parts = [
@@ -474,19 +498,6 @@ impl World {
             "sums add up: {:?}",
             parts
         );
-        if self.finished {
-            let appended = sets(
-                self.target
-                    .iter()
-                    .filter(|record| !record.committed)
-                    .map(|record| record.dlq_offset),
-            );
-            prop_assert_eq!(
-                &replay.uncertain_offsets(),
-                &appended,
-                "exactly the aborted records are uncertain"
-            );
-        }
         Ok(())
     }
 }
@@ -495,8 +506,8 @@ proptest! {
     #![proptest_config(ProptestConfig::with_cases(1_000))]
 
     /// In any history: no message is on the target twice, the ledger lists exactly what was
-    /// committed, aborted records are uncertain, nothing is sent after the end, the counts add up,
-    /// and the replay finishes.
+    /// written in time, late records are uncertain, nothing else is written after the end, the
+    /// counts add up, and the replay finishes.
     #[test]
     fn no_message_is_sent_twice_or_unrecorded(
         selected in 1i64..150,
@@ -508,23 +519,24 @@ proptest! {
             Policy { lock: 30_000, initial_step: 10, max_step: 40, recent_successes: 0, step_timeout: 60_000, redelivery_time: 1, needs_whole_step: false, all_at_once, max_returned: Default::default() };
         let mut world = World::new(policy, selected, resumes);
         for tick in &ticks {
-            let before = (world.finished, world.target.len());
+            let before = world.finished.then(|| world.written_in_time());
             world.advance(tick);
-            // A violation is never undone, so one after a successful commit is still caught by the
+            // A violation is never undone, so one after a successful batch is still caught by the
             // final check.
-            if tick.scenario != Scenario::Commits {
+            if tick.scenario != Scenario::Succeeds {
                 world.check()?;
             }
-            prop_assert!(!before.0 || world.target.len() == before.1, "nothing is sent after the end");
+            prop_assert!(before.is_none_or(|it| it == world.written_in_time()), "nothing is sent after the end");
         }
         let quiet = Tick {
-            scenario: Scenario::Commits,
+            scenario: Scenario::Succeeds,
             batch_size: 100,
             pipelined: true,
             hands_over: false,
             returns: false,
             cancel: false,
             wakes: false,
+            delivers_late: true,
         };
         (0..2_000).for_each(|_| world.advance(&quiet));
         world.check()?;

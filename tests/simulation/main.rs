@@ -20,6 +20,7 @@ mod relist;
 mod replays;
 mod rng;
 mod schemas;
+mod sends;
 mod slips;
 mod system;
 mod world;
@@ -274,6 +275,7 @@ fn run_if_child<W: Workload>(run: fn(Rng) -> World<W>) {
         // The process is about to exit, and dropping the operators would be a noticeable part of a
         // short run.
         let world = ManuallyDrop::new(run(Rng::new(seed)));
+        world.check_sends();
         let network = &world.network;
         system::trace(format!(
             "{PASSED}; {} requests with checksum {:08x}",

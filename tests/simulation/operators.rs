@@ -10,6 +10,7 @@ use redrive::controllers::context::Context;
 use redrive::controllers::{packing, queue, replay};
 use redrive::runtime::{Config, Events, Metrics};
 use redrive_core::leadership::Leadership;
+use std::collections::BTreeSet;
 use std::sync::Arc;
 use std::time::Duration;
 use tokio::runtime::{Builder, Runtime};
@@ -58,6 +59,8 @@ pub struct Operators {
     pub term: u64,
     /// When the lease can be taken.
     pub lease_expires_at: Millis,
+    /// The terms whose leader got SIGTERM, and finished in time and with its lease.
+    pub handovers: BTreeSet<u64>,
     pub config: Config,
     /// How often the controller refreshes the cached state of a connection.
     refresh_interval: Duration,
@@ -72,6 +75,7 @@ impl Operators {
             all: Vec::new(),
             term: 0,
             lease_expires_at: 0,
+            handovers: BTreeSet::new(),
             config,
             refresh_interval,
             controller,
@@ -117,7 +121,10 @@ impl Operators {
 
     /// Renews the lease, or elects a new leader once it has expired.
     pub fn advance(&mut self, api: &ApiServer) {
-        if self.leader().is_some_and(|leader| leader.has_ended()) {
+        if let Some(leader) = self.leader().filter(|leader| leader.has_ended()) {
+            if leader.is_standby() && leader.context.leadership.is_held() {
+                self.handovers.insert(self.term);
+            }
             self.lease_expires_at = now();
         }
         self.all.retain(|operator| !operator.has_ended());

@@ -88,6 +88,7 @@ impl Workload for Queues {
             world.run_client_action()
         }),
     ];
+    const REPLAYS: bool = false;
     const WRITE_APIS: &[ApiKey] = &[
         CreateTopics,
         CreatePartitions,

@@ -29,6 +29,8 @@ pub trait Workload: Sized + 'static {
     const FAULTS: &[Fault<Self>];
     /// Whether the default seeds must inject every common fault.
     const COVERS_ALL_FAULTS: bool = true;
+    /// Whether the workload replays messages, so that faults can strike a batch.
+    const REPLAYS: bool = true;
     /// The requests that trigger most faults.
     const WRITE_APIS: &[ApiKey];
     /// The time step once nothing has been in flight for this long.

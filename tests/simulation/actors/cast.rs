@@ -39,7 +39,7 @@ pub enum Actor {
 pub enum Moment {
     BeforeQueue,
     BeforeReplay,
-    /// Just after the first record was written, while its transaction is open.
+    /// Just after the first record was written, before the ledger has its outcome.
     DuringReplay,
     AfterReplay,
 }

@@ -108,7 +108,7 @@ impl Oracle<'_> {
         let sends = self
             .sends
             .iter()
-            .filter(|send| send.replay() == uid && send.is_committed);
+            .filter(|send| send.replay() == uid && !send.is_uncertain());
         let may_settle = sends.filter(|send| {
             self.was_processed(send.position, now())
                 || self.may_be_missed(send)
@@ -129,11 +129,10 @@ impl Oracle<'_> {
             && !self.has_failed(send.position, now())
     }
 
-    /// Whether compaction has removed the committed record, because its key has a newer one.
+    /// Whether compaction has removed the record, because its key has a newer one.
     fn was_compacted(&self, send: &WrittenRecord<'_>) -> bool {
         let (topic, partition, _) = send.position;
-        send.is_committed
-            && self.kafka.topic_by_id(topic).partitions[partition].is_compacted(send.record)
+        self.kafka.topic_by_id(topic).partitions[partition].is_compacted(send.record)
     }
 
     /// Whether a reset skipped the record, and Redrive either said that this may have happened or
@@ -379,7 +378,7 @@ impl Oracle<'_> {
         };
         let previous_step = earlier
             .iter()
-            .rfind(|other| other.replay() == send.replay() && other.is_committed);
+            .rfind(|other| other.replay() == send.replay() && !other.is_uncertain());
         let checked_at =
             previous_step.map_or(self.run_created_at(send), |previous| previous.origin.at);
         // A script can have put the old value back on top.
@@ -401,7 +400,7 @@ impl Oracle<'_> {
             .iter()
             .filter(|other| other.dead_letter_topic() == send.dead_letter_topic());
         for other in
-            of_same_queue.filter(|other| other.is_committed && other.replay() != send.replay())
+            of_same_queue.filter(|other| !other.is_uncertain() && other.replay() != send.replay())
         {
             assert!(
                 self.has_result(other.position, send.origin.at)

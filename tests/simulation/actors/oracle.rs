@@ -1,5 +1,5 @@
-//! What happened to each message, according to the consumer and the logs. The oracle never reads
-//! the ledger.
+//! What happened to each message, according to the consumer and the logs. The oracle reads the
+//! ledger only to learn which messages are uncertain, and `sends` checks that they had to be.
 
 use super::cast::ROUTED_TOPIC;
 use super::consumer::Consumer;
@@ -26,8 +26,6 @@ pub struct Facts {
     pub is_compacted: bool,
     pub had_faults: bool,
     pub has_leader_changed: bool,
-    /// The dead letters that a status has listed as uncertain, as `topic-partition@offset`.
-    pub uncertain: BTreeSet<String>,
     /// Whether the consumer reads the replay topic.
     pub is_subscribed: bool,
     /// The dead-letter topic of each queue.
@@ -240,8 +238,7 @@ impl<'w> Oracle<'w> {
     fn may_be_held(&self, message: MessageOrigin) -> bool {
         let facts = self.facts;
         let may_be_unconfirmed = self.sends_of(message).last().is_some_and(|send| {
-            !send.is_committed
-                || facts.skipped.contains(&send.position)
+            facts.skipped.contains(&send.position)
                 || facts.was_watch_disturbed
                 || self.is_ambiguous(send)
         });
@@ -263,9 +260,7 @@ impl<'w> Oracle<'w> {
             || self.has_position_of_migrated(message)
             // A rewind covers every position whose topic is unknown.
             || (is_shifted && (facts.restart.is_some() || facts.rewound_at.is_some()))
-            // In a compacted topic, a new owner cannot prove that an interrupted batch was not
-            // written.
-            || (facts.is_compacted && self.was_in_interrupted_batch(message))
+            || self.is_uncertain(message)
             || self.was_corrected(message, now())
             || (facts.is_compacted && (is_shifted || self.has_newer_record(message)))
             || (facts.is_automatic && (predates_ledger || is_shifted || may_have_been_handled))
@@ -285,24 +280,12 @@ impl<'w> Oracle<'w> {
         })
     }
 
-    fn was_in_interrupted_batch(&self, message: MessageOrigin) -> bool {
-        let mut own = self
-            .dead_letters
-            .iter()
-            .filter(|dead_letter| self.message_at(dead_letter.source) == message);
-        self.facts.had_faults
-            && own.any(
-                |DeadLetter {
-                     topic,
-                     location: (partition, offset),
-                     ..
-                 }| {
-                    self.facts.uncertain.contains(&format!(
-                        "{}-{partition}@{offset}",
-                        self.kafka.topic_by_id(*topic).name
-                    ))
-                },
-            )
+    fn is_uncertain(&self, message: MessageOrigin) -> bool {
+        let uncertain = self.kafka.uncertain_dead_letters();
+        self.dead_letters.iter().any(|dead_letter| {
+            uncertain.contains(&(dead_letter.topic, dead_letter.location))
+                && self.message_at(dead_letter.source) == message
+        })
     }
 
     /// If the consumer is already running again when Redrive sees a rewind, that covers the whole

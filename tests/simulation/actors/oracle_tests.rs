@@ -90,9 +90,7 @@ fn send_to_stopped_group<K: Kind>(rng: Rng) -> World<Actors<K>> {
     let mut world = incident(rng, 1);
     world.hang_consumer(i64::MAX);
     world.start_replaying();
-    world.wait_until("the send", |world| {
-        world.kafka.messages().iter().any(|send| send.is_committed)
-    });
+    world.wait_until("the send", |world| !world.kafka.recorded_sends().is_empty());
     world.run_for(500);
     world.stop_for_reset();
     world.hang_consumer(0);

@@ -1,6 +1,8 @@
 //! Sequences in which random seeds found a fault. They are scripted, because a seed's events change
 //! with the code.
 
+mod batches;
+
 use super::cast::ROUTED_TOPIC;
 use super::consumer::Consumer;
 use super::oracle::Facts;

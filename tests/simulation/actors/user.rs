@@ -8,7 +8,6 @@ use crate::api_server::kafka_spec;
 use crate::applications::framework::Framework;
 use crate::kafka::GROUP;
 use crate::support::apply::merge_patch;
-use crate::support::dead_letter_headers;
 use crate::system::{now, trace};
 use crate::world::World;
 use kube::ResourceExt;
@@ -68,7 +67,7 @@ impl<K: Kind> World<Actors<K>> {
 
     /// In a compacted topic, each step has one message, so that the oracle can tell where a step
     /// begins.
-    fn canary(&self) -> Value {
+    pub(super) fn canary(&self) -> Value {
         let is_slow = |framework: Framework| {
             framework.commit_interval() > 0 || framework == Framework::SpringRetryTopics
         };
@@ -119,6 +118,7 @@ impl<K: Kind> World<Actors<K>> {
         trace("all objects are deleted");
         self.workload.facts.was_watch_disturbed = true;
         self.workload.facts.declared_at = now();
+        self.outages.forbid_retries(0);
         let replays = self.api.replays.purge();
         self.api.queues.purge();
         self.api.consumer_queues.purge();
@@ -295,11 +295,6 @@ impl<K: Kind> World<Actors<K>> {
             .watch
             .as_ref()
             .is_some_and(|watch| watch.group_was_empty);
-        let topic = self.workload.facts.queues[replay.spec.dlq_ref.name.as_str()];
-        self.workload
-            .facts
-            .uncertain
-            .extend(dead_letter_headers(topic, &[&status.uncertain]));
         self.oracle().check_settled(&uid, status);
         self.accept_lost_ledger(&replay.spec.dlq_ref.name, &summary.message);
     }

@@ -73,18 +73,14 @@ impl World<Applications> {
             .for_each(|replay| check_canary(application, &written, replay));
     }
 
-    /// Counts the aborted records that failed and whose original is deleted. Redrive may count such
-    /// a message twice, because the topic ID of its first dead letter is unknown.
+    /// Counts the uncertain records that failed. The ledger has no offset for them, so each is a
+    /// new message beside the unconfirmed one. Without coordinates, every dead letter is anyway.
     pub fn untraceable_count(&self) -> usize {
         let application = &self.workload.application;
         let is_untraceable = |record: &&WrittenRecord<'_>| {
-            let first = application
-                .dead_letters
-                .iter()
-                .find(|dead_letter| dead_letter.value == *record.value);
-            !record.is_committed
+            application.framework.has_coordinates()
+                && record.is_uncertain()
                 && has_failed(application, record.position, now())
-                && first.is_some_and(|first| is_deleted(&self.kafka, first.source))
         };
         self.kafka.messages().iter().filter(is_untraceable).count()
     }
@@ -107,7 +103,7 @@ impl World<Applications> {
             };
             let sent = written
                 .iter()
-                .filter(|record| record.is_committed)
+                .filter(|record| !record.is_uncertain())
                 .filter(is_same);
             let Some(last) = sent.max_by_key(|record| record.origin.at) else {
                 return true;
@@ -180,7 +176,7 @@ fn check_no_duplicates(application: &ConsumerApp, written: &[WrittenRecord<'_>])
 /// Without coordinates, each dead letter is a message of its own.
 fn check_origin_order(kafka: &Kafka, application: &ConsumerApp, written: &[WrittenRecord<'_>]) {
     let mut last_offsets = BTreeMap::new();
-    for record in written {
+    for record in written.iter().filter(|record| !record.is_late()) {
         let first = application
             .dead_letters
             .iter()
@@ -193,11 +189,14 @@ fn check_origin_order(kafka: &Kafka, application: &ConsumerApp, written: &[Writt
             (record.dead_letter().0 as usize, record.dead_letter().1)
         };
         // A deleted original that failed before the queue existed has an unknown topic ID, so it
-        // precedes any returned message.
+        // precedes any returned message. An uncertain record that fails is a new message.
         let has_returned = first.location != record.dead_letter();
+        let was_uncertain = written
+            .iter()
+            .any(|it| it.value == record.value && it.is_uncertain());
         if application.framework.has_coordinates()
             && has_returned
-            && is_deleted(kafka, first.source)
+            && (is_deleted(kafka, first.source) || was_uncertain)
         {
             continue;
         }
@@ -267,14 +266,14 @@ fn check_report(application: &ConsumerApp, written: &[WrittenRecord<'_>], report
         progress,
     } = report;
     let records = || written.iter().filter(|record| record.replay() == replay);
-    let committed = || records().filter(|record| record.is_committed);
-    let succeeded = committed()
+    let sent = || records().filter(|record| !record.is_uncertain());
+    let succeeded = sent()
         .filter(|record| has_succeeded(application, record.position, *at))
         .count() as i64;
     let failed = records()
         .filter(|record| has_failed(application, record.position, *at))
         .count() as i64;
-    let is_complete = *reason != Reason::AllSettled || succeeded == committed().count() as i64;
+    let is_complete = *reason != Reason::AllSettled || succeeded == sent().count() as i64;
     assert!(
         progress.settled <= succeeded && is_complete,
         "settled is final: {succeeded} had succeeded at {at} ms, but {replay} reported {reason} \

@@ -2,6 +2,7 @@
 //! message has a unique value.
 
 use super::AutoReplays;
+use crate::kafka::share_group::RecordPosition;
 use crate::kafka::wire;
 use crate::kafka::{GROUP, SOURCE};
 use crate::replays::oracle::WrittenRecord;
@@ -99,15 +100,16 @@ impl World<AutoReplays> {
         }
     }
 
-    /// Returns the messages that have been neither processed nor parked. One that was last sent in
-    /// an aborted transaction is unconfirmed, and waits for a user.
+    /// Returns the messages that have been neither processed nor parked. One whose last attempt is
+    /// uncertain waits for a user.
     pub(super) fn unresolved(&self) -> Vec<Value> {
-        let sends = self.sends();
+        let uncertain = self.kafka.uncertain_dead_letters();
+        let dead_letters = &self.kafka.group.dead_letters;
         let is_unconfirmed = |value: &Value| {
-            let last = sends.get(value).and_then(|sends| sends.last());
-            last.is_some_and(|last| {
-                !last.is_committed && !self.kafka.group.failed.contains(&last.position)
-            })
+            let failures = || dead_letters.iter().filter(|it| it.value == *value);
+            let last = failures().map(|it| it.source).max();
+            failures()
+                .any(|it| Some(it.source) == last && uncertain.contains(&(it.topic, it.location)))
         };
         let mut values = self.values(|_| true);
         for resolved in [self.delivered(), self.parked()] {
@@ -124,12 +126,16 @@ impl World<AutoReplays> {
             policy, invariants, ..
         } = &self.workload;
         for (value, sends) in self.sends() {
-            assert!(
-                sends.len() <= policy.max_attempts as usize,
-                "maxAttempts: {value:?} was sent {} times",
-                sends.len()
-            );
-            self.check_delays(&value, &sends);
+            let mut first_failure = None;
+            for attempts in split_into_messages(&sends) {
+                assert!(
+                    attempts.len() <= policy.max_attempts as usize,
+                    "maxAttempts: {value:?} was sent {} times",
+                    attempts.len()
+                );
+                self.check_delays(&value, first_failure, attempts);
+                first_failure = attempts.last().map(|last| last.position);
+            }
         }
         self.check_key_order();
         let parked = self.parked();
@@ -205,6 +211,9 @@ impl World<AutoReplays> {
                     else {
                         continue;
                     };
+                    // Redrive keeps no order with an uncertain record or what it becomes.
+                    let known = earlier.iter().take_while(|send| !send.is_uncertain());
+                    let earlier = &earlier[..known.count()];
                     for send in later.iter() {
                         self.check_not_overtaken(earlier, send);
                     }
@@ -246,10 +255,19 @@ impl World<AutoReplays> {
     }
 
     /// Each attempt must follow a failure of the previous one, by the delay for that attempt.
-    fn check_delays(&self, value: &Value, sends: &[WrittenRecord<'_>]) {
+    /// `first` is the record that failed first, unless that was the application's own.
+    fn check_delays(
+        &self,
+        value: &Value,
+        first: Option<RecordPosition>,
+        sends: &[WrittenRecord<'_>],
+    ) {
         let policy = &self.workload.policy;
         for (attempts, send) in sends.iter().enumerate() {
-            let previous = attempts.checked_sub(1).map(|index| sends[index].position);
+            let previous = attempts
+                .checked_sub(1)
+                .map(|index| sends[index].position)
+                .or(first);
             let mut dead_letters = self.kafka.group.dead_letters.iter();
             let failure = dead_letters.find(|dead_letter| {
                 dead_letter.value == *value && previous.is_none_or(|at| at == dead_letter.source)
@@ -320,10 +338,11 @@ impl World<AutoReplays> {
 
     fn parked(&self) -> BTreeSet<Value> {
         let is_parked = |sends: &[WrittenRecord<'_>]| {
-            sends.len() >= self.workload.policy.max_attempts as usize
-                && sends
-                    .last()
-                    .is_some_and(|last| self.kafka.group.failed.contains(&last.position))
+            let attempts = split_into_messages(sends).last().unwrap_or_default();
+            attempts.len() >= self.workload.policy.max_attempts as usize
+                && attempts.last().is_some_and(|last| {
+                    !last.is_uncertain() && self.kafka.group.failed.contains(&last.position)
+                })
         };
         self.sends()
             .into_iter()
@@ -341,4 +360,12 @@ impl World<AutoReplays> {
             .filter(|(partition, record)| !record.control && includes((*partition, record.offset)));
         included.map(|(_, record)| record.value.clone()).collect()
     }
+}
+
+/// The ledger has no offset for an uncertain record. If it fails, its dead letter is a new message
+/// with all its attempts (docs/guarantees.md, "Not seen").
+fn split_into_messages<'s, 'k>(
+    sends: &'s [WrittenRecord<'k>],
+) -> impl Iterator<Item = &'s [WrittenRecord<'k>]> {
+    sends.split_inclusive(WrittenRecord::is_uncertain)
 }

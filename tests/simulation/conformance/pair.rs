@@ -11,7 +11,7 @@ use bytes::{Bytes, BytesMut};
 use kafka_protocol::ResponseError::{self, *};
 use kafka_protocol::messages::*;
 use kafka_protocol::protocol::{Decodable, Encodable, Request};
-use kafka_protocol::records::RecordBatchDecoder;
+use kafka_protocol::records::{Record, RecordBatchDecoder};
 use serde_json::{Value, json};
 use std::cell::Cell;
 use std::fmt::Debug;
@@ -67,6 +67,21 @@ impl Side {
             .with_acks(-1)
             .with_timeout_ms(60_000)
             .with_topic_data(vec![topic.with_partition_data(vec![data])])
+    }
+
+    /// Builds a request with one record of the idempotent producer. It has the topic's name and ID,
+    /// and its version decides which is sent.
+    pub fn produce_idempotent(&self, sequence: i32, timestamp: i64) -> ProduceRequest {
+        let record = Record {
+            producer_id: self.producer_id,
+            producer_epoch: 0,
+            sequence,
+            ..record(Some("m".into()), timestamp - EPOCH)
+        };
+        let mut request = self.produce(None, 0);
+        request.topic_data[0].topic_id = self.topic_id;
+        request.topic_data[0].partition_data[0].records = Some(encode(&[record]));
+        request
     }
 
     pub fn fetch(&self, from: i64, read_committed: bool) -> FetchRequest {
@@ -197,6 +212,22 @@ impl Pair {
             real.map(|(_, epoch)| epoch),
             "model (left) and broker (right) differ"
         );
+        self.sides[0].producer_id = model?.0;
+        self.sides[1].producer_id = real?.0;
+        Ok(real?.1)
+    }
+
+    /// Gets a producer ID without a transactional ID. Returns its epoch.
+    pub async fn init_idempotent(&mut self) -> BrokerResult<i16> {
+        let request = InitProducerIdRequest::default().with_transactional_id(None);
+        let read = |response: InitProducerIdResponse| {
+            to_result(
+                response.error_code,
+                (response.producer_id.0, response.producer_epoch),
+            )
+        };
+        let [model, real] = self.send_to_both(4, |_| request.clone(), read).await;
+        assert_eq!(model?.1, real?.1, "model (left) and broker (right) differ");
         self.sides[0].producer_id = model?.0;
         self.sides[1].producer_id = real?.0;
         Ok(real?.1)
@@ -421,7 +452,7 @@ pub fn to_result<T>(error: i16, value: T) -> BrokerResult<T> {
     ResponseError::try_from_code(error).map_or(Ok(value), Err)
 }
 
-fn base_offset(response: ProduceResponse) -> BrokerResult<i64> {
+pub fn base_offset(response: ProduceResponse) -> BrokerResult<i64> {
     let partition = &response.responses[0].partition_responses[0];
     to_result(partition.error_code, partition.base_offset)
 }

@@ -1,5 +1,6 @@
 //! Records when faults kept the operators from watching Kafka, and decides from that whether
-//! Redrive can have missed an offset reset. See "Offset resets" in docs/design/simulation.md.
+//! Redrive can have missed an offset reset, or had to leave a message uncertain. See "Offset
+//! resets" and "Sends" in docs/design/simulation.md.
 
 use crate::replays::oracle::WrittenRecord;
 use crate::system::{Millis, now};
@@ -18,6 +19,8 @@ const WATCH_TIME: Millis = 3000;
 pub struct Outages {
     /// The periods in which a fault could hold up an operator's requests.
     delays: Vec<Range<Millis>>,
+    /// The periods in which a user or a broker could end the retries of a batch.
+    retry_bans: Vec<Range<Millis>>,
     terms: Vec<LeaseTerm>,
     pub has_clock_jumped: bool,
 }
@@ -54,6 +57,19 @@ impl Outages {
     /// Records a fault that holds up requests from now on. A duration of 0 fails them once.
     pub fn add_delay(&mut self, duration: Millis) {
         self.delays.push(now()..now() + duration + RETRY_TIME);
+    }
+
+    /// Records a pause, a cancel, a deletion or a rejection that lasts from now on.
+    pub fn forbid_retries(&mut self, duration: Millis) {
+        self.retry_bans.push(now()..now() + duration + RETRY_TIME);
+    }
+
+    pub fn has_delay_in(&self, period: &Range<Millis>) -> bool {
+        overlaps(&self.delays, period)
+    }
+
+    pub fn forbids_retries_in(&self, period: &Range<Millis>) -> bool {
+        overlaps(&self.retry_bans, period)
     }
 
     /// Records the term of the operator that leads now, if one does.
@@ -109,4 +125,10 @@ impl Outages {
     fn term_at(&self, at: Millis) -> Option<&LeaseTerm> {
         self.terms.iter().find(|term| term.period.contains(&at))
     }
+}
+
+fn overlaps(periods: &[Range<Millis>], other: &Range<Millis>) -> bool {
+    periods
+        .iter()
+        .any(|period| period.start <= other.end && other.start < period.end)
 }

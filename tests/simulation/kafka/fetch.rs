@@ -111,7 +111,7 @@ fn read(log: &Log, from: i64, read_committed: bool) -> Result<PartitionData, Res
     });
     Ok(PartitionData::default()
         .with_log_start_offset(log.start)
-        .with_high_watermark(log.end)
+        .with_high_watermark(log.end_for(false))
         .with_last_stable_offset(log.end_for(true))
         .with_aborted_transactions(read_committed.then(|| aborted.collect()))
         .with_records(Some(bytes.concat().into())))

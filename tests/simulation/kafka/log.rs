@@ -12,6 +12,8 @@ use std::ops::Range;
 
 /// How many of a producer's most recent record batches the leader recognizes as duplicates.
 const DEDUPLICATION_WINDOW: usize = 5;
+/// The default of `producer.id.expiration.ms`.
+pub const PRODUCER_EXPIRY: Millis = 86_400_000;
 
 #[derive(Default)]
 pub struct Log {
@@ -20,8 +22,12 @@ pub struct Log {
     pub start: i64,
     pub end: i64,
     pub batches: Vec<StoredBatch>,
+    /// The record batches that a truncation has removed, which are kept for the oracle.
+    pub truncated: Vec<StoredBatch>,
     /// The producer ID and offset range of each aborted transaction.
     pub aborted: Vec<(i64, Range<i64>)>,
+    /// Where the log ends for readers, while they are served by an isolated former leader.
+    pub stale_end: Option<i64>,
     producers: BTreeMap<i64, ProducerState>,
 }
 
@@ -33,10 +39,11 @@ pub struct StoredBatch {
     pub origin: Option<Origin>,
 }
 
-/// Which transaction wrote a record batch, and when.
+/// How and when an operator wrote a record batch.
 #[derive(Clone, Copy)]
 pub struct Origin {
-    pub transaction: usize,
+    /// `None` for a plain batch.
+    pub transaction: Option<usize>,
     pub at: Millis,
     /// The lease term of the operator that sent the record batch.
     pub term: u64,
@@ -47,6 +54,7 @@ struct ProducerState {
     epoch: i16,
     /// The sequence numbers and base offset of each record batch in this epoch.
     batches: Vec<(Range<i32>, i64)>,
+    last_timestamp: i64,
     open: Option<OpenTransaction>,
 }
 
@@ -66,13 +74,13 @@ impl Log {
 
     /// Returns the last stable offset for `read_committed`, and otherwise the high watermark.
     pub fn end_for(&self, read_committed: bool) -> i64 {
+        let end = self.stale_end.unwrap_or(self.end);
         if !read_committed {
-            return self.end;
+            return end;
         }
         let open = self.producers.values().filter_map(|state| state.open);
         open.map(|open| open.first_offset.max(self.start))
-            .min()
-            .unwrap_or(self.end)
+            .fold(end, i64::min)
     }
 
     pub fn records(&self) -> impl Iterator<Item = &Record> {
@@ -127,13 +135,16 @@ impl Log {
     }
 
     /// Returns the base offset. For a duplicate, it is the offset of the original record batch.
-    pub fn append_transactional(
+    pub fn append_idempotent(
         &mut self,
         records: Vec<Record>,
         origin: Origin,
     ) -> Result<i64, ResponseError> {
         let first = &records[0];
         let sequences = first.sequence..first.sequence + records.len() as i32;
+        if origin.transaction.is_none() {
+            self.expire_producer(first.producer_id, origin.at);
+        }
         let is_known_producer = self.producers.contains_key(&first.producer_id);
         let state = self.producers.entry(first.producer_id).or_default();
         state.check_epoch(first.producer_epoch)?;
@@ -152,11 +163,22 @@ impl Log {
             return Err(ResponseError::OutOfOrderSequenceNumber);
         }
         state.batches.push((sequences, self.end));
-        state.open.get_or_insert(OpenTransaction {
-            first_offset: self.end,
-            number: origin.transaction,
-        });
+        state.last_timestamp = records.iter().fold(0, |max, it| it.timestamp.max(max));
+        if let Some(number) = origin.transaction {
+            state.open.get_or_insert(OpenTransaction {
+                first_offset: self.end,
+                number,
+            });
+        }
         Ok(self.append(records, Some(origin)))
+    }
+
+    /// A broker looks for expired producers every ten minutes. The model assumes that it just has.
+    fn expire_producer(&mut self, id: i64, now: Millis) {
+        let state = self.producers.get(&id);
+        if state.is_some_and(|state| state.last_timestamp + PRODUCER_EXPIRY <= EPOCH + now) {
+            self.producers.remove(&id);
+        }
     }
 
     pub fn append_marker(&mut self, producer: Producer, is_commit: bool, now: Millis) {

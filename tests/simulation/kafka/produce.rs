@@ -8,6 +8,7 @@ use kafka_protocol::ResponseError;
 use kafka_protocol::messages::add_partitions_to_txn_response::{
     AddPartitionsToTxnPartitionResult, AddPartitionsToTxnTopicResult,
 };
+use kafka_protocol::messages::produce_request::{PartitionProduceData, TopicProduceData};
 use kafka_protocol::messages::produce_response::{PartitionProduceResponse, TopicProduceResponse};
 use kafka_protocol::messages::*;
 use kafka_protocol::records::{Record, RecordBatchDecoder};
@@ -19,10 +20,12 @@ impl Kafka {
         broker: i32,
         request: &InitProducerIdRequest,
     ) -> InitProducerIdResponse {
-        let id = request
-            .transactional_id
-            .as_ref()
-            .expect("a transactional producer");
+        let Some(id) = &request.transactional_id else {
+            let Producer { id, epoch } = self.transactions.init_plain();
+            return InitProducerIdResponse::default()
+                .with_producer_id(id.into())
+                .with_producer_epoch(epoch);
+        };
         let current = Producer {
             id: request.producer_id.0,
             epoch: request.producer_epoch,
@@ -102,25 +105,13 @@ impl Kafka {
         term: u64,
         request: &ProduceRequest,
     ) -> ProduceResponse {
-        let id = request.transactional_id.as_ref();
+        let id = request.transactional_id.as_deref().map(|id| id.as_str());
         let topics = request.topic_data.iter().map(|topic| {
             let partitions = topic.partition_data.iter().map(|data| {
-                let partition = TopicPartition::new(topic.name.as_str(), data.index);
-                let batch =
-                    RecordBatchDecoder::decode(&mut data.records.clone().unwrap_or_default());
-                let records = batch.expect("a valid record batch").records;
-                let writer = id.map_or("the operator".into(), |_| {
-                    format!("epoch {}", records[0].producer_epoch)
+                let offset = self.name_of(topic).and_then(|name| {
+                    let partition = TopicPartition::new(&name, data.index);
+                    self.write_batch(broker, term, id, &partition, decode(data))
                 });
-                let action = format!(
-                    "{writer} writes {} to {partition}",
-                    format_keys(&partition, &records)
-                );
-                let offset = match id {
-                    Some(id) => self.append(broker, term, id, &partition, records),
-                    None => self.append_plain(broker, &partition, records),
-                };
-                self.trace_result(&action, offset.map(|offset| format!("at offset {offset}")));
                 let response = PartitionProduceResponse::default().with_index(data.index);
                 response
                     .with_error_code(code(&offset))
@@ -128,9 +119,77 @@ impl Kafka {
             });
             TopicProduceResponse::default()
                 .with_name(topic.name.clone())
+                .with_topic_id(topic.topic_id)
                 .with_partition_responses(partitions.collect())
         });
         ProduceResponse::default().with_responses(topics.collect())
+    }
+
+    /// From version 13 on, a request has only the topic's ID.
+    fn name_of(&self, requested: &TopicProduceData) -> Result<String, ResponseError> {
+        if !requested.name.is_empty() {
+            return Ok(requested.name.to_string());
+        }
+        let mut topics = self.topics.values();
+        let topic = topics.find(|topic| topic.id == requested.topic_id);
+        Ok(topic.ok_or(ResponseError::UnknownTopicId)?.name.clone())
+    }
+
+    fn write_batch(
+        &mut self,
+        broker: i32,
+        term: u64,
+        transactional_id: Option<&str>,
+        partition: &TopicPartition,
+        records: Vec<Record>,
+    ) -> Result<i64, ResponseError> {
+        let keys = format_keys(partition, &records);
+        let (writer, offset) = match (transactional_id, records[0].producer_id) {
+            (Some(id), _) => (
+                format!("epoch {}", records[0].producer_epoch),
+                self.append_transactional(broker, term, id, partition, records),
+            ),
+            (None, ..0) => (
+                "the operator".into(),
+                self.append_plain(broker, partition, records),
+            ),
+            (None, id) => (
+                format!("producer {id}"),
+                self.append_idempotent(broker, term, partition, records),
+            ),
+        };
+        self.trace_result(
+            &format!("{writer} writes {keys} to {partition}"),
+            offset.map(|offset| format!("at offset {offset}")),
+        );
+        offset
+    }
+
+    fn append_idempotent(
+        &mut self,
+        broker: i32,
+        term: u64,
+        partition: &TopicPartition,
+        records: Vec<Record>,
+    ) -> Result<i64, ResponseError> {
+        self.log_at(broker, &partition.topic, partition.partition)?;
+        if let Some(error) = self.rejection {
+            return Err(error);
+        }
+
+        let origin = Origin {
+            transaction: None,
+            at: self.now,
+            term,
+        };
+        let log = &mut self.logs(&partition.topic)[partition.partition as usize];
+        let offset = log.append_idempotent(records, origin)?;
+        let Some(error) = self.error_after_append else {
+            return Ok(offset);
+        };
+        self.events
+            .push(format!("{partition} has the next batch at offset {offset}"));
+        Err(error)
     }
 
     fn append_plain(
@@ -148,7 +207,7 @@ impl Kafka {
         Ok(first)
     }
 
-    fn append(
+    fn append_transactional(
         &mut self,
         broker: i32,
         term: u64,
@@ -172,12 +231,11 @@ impl Kafka {
             None => return Err(ResponseError::NotEnoughReplicas),
         };
         let origin = Origin {
-            transaction,
+            transaction: Some(transaction),
             at: self.now,
             term,
         };
-        self.logs(&partition.topic)[partition.partition as usize]
-            .append_transactional(records, origin)
+        self.logs(&partition.topic)[partition.partition as usize].append_idempotent(records, origin)
     }
 
     fn trace_result(&mut self, action: &str, result: Result<String, ResponseError>) {
@@ -186,6 +244,11 @@ impl Kafka {
             result.unwrap_or_else(|error| format!("failed with {error:?}"))
         ));
     }
+}
+
+pub(super) fn decode(data: &PartitionProduceData) -> Vec<Record> {
+    let batch = RecordBatchDecoder::decode(&mut data.records.clone().unwrap_or_default());
+    batch.expect("a valid record batch").records
 }
 
 /// Formats the record keys for the trace, omitting the topic ID prefix of ledger keys.

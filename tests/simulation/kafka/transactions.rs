@@ -37,6 +37,9 @@ impl Producer {
 pub struct Coordinator {
     sessions: BTreeMap<String, Session>,
     transaction_count: usize,
+    plain_producer_count: i64,
+    /// The topics that have been part of a transaction. This is for the oracle.
+    pub topics: BTreeSet<String>,
     /// The numbers of committed transactions. A transaction counts from the commit decision, before
     /// its markers.
     pub committed: BTreeSet<usize>,
@@ -96,6 +99,15 @@ impl Session {
 }
 
 impl Coordinator {
+    /// Returns a producer without a transactional ID. Its ID is above those of all other producers.
+    pub fn init_plain(&mut self) -> Producer {
+        self.plain_producer_count += 1;
+        Producer {
+            id: 1_000_000 + self.plain_producer_count,
+            epoch: 0,
+        }
+    }
+
     pub fn init(
         &mut self,
         id: &str,
@@ -136,11 +148,12 @@ impl Coordinator {
     ) -> Result<(), ResponseError> {
         let number = self.transaction_count + 1;
         let session = self.session(id, producer)?;
-        session.partitions.insert(partition);
+        session.partitions.insert(partition.clone());
         if !matches!(session.state, TransactionPhase::Ongoing { .. }) {
             session.state = TransactionPhase::Ongoing { number, since: now };
             self.transaction_count = number;
         }
+        self.topics.insert(partition.topic);
         Ok(())
     }
 

@@ -1,17 +1,20 @@
 //! The wire protocol: decodes a request, dispatches it and encodes the response.
 
 use super::Kafka;
+use super::produce::decode;
 use bytes::{Buf, Bytes, BytesMut};
 use kafka_protocol::ResponseError;
 use kafka_protocol::messages::ApiKey::{self, *};
 use kafka_protocol::messages::api_versions_response::{ApiVersion, FinalizedFeatureKey};
 use kafka_protocol::messages::{
-    AddPartitionsToTxnRequest, ApiVersionsResponse, DescribeAclsResponse, RequestHeader,
+    AddPartitionsToTxnRequest, ApiVersionsResponse, DescribeAclsResponse, ProduceRequest,
+    RequestHeader,
 };
 use kafka_protocol::protocol::{Decodable, Encodable, StrBytes};
+use kafka_protocol::records::Record;
 
 /// The supported APIs, each with its maximum version.
-const SUPPORTED_APIS: [(ApiKey, i16); 20] = [
+const SUPPORTED_APIS: [(ApiKey, i16); 19] = [
     (ApiVersions, 4),
     (Metadata, 13),
     (FindCoordinator, 6),
@@ -29,7 +32,6 @@ const SUPPORTED_APIS: [(ApiKey, i16); 20] = [
     (Fetch, 18),
     (InitProducerId, 4),
     (AddPartitionsToTxn, 3),
-    (Produce, 11),
     (EndTxn, 4),
     (ListTransactions, 0),
 ];
@@ -157,6 +159,9 @@ fn versions(has_share_groups: bool) -> ApiVersionsResponse {
     };
     let mut response = ApiVersionsResponse::default().with_finalized_features_epoch(1);
     response.api_keys.extend(SUPPORTED_APIS.map(version));
+    // Only a cluster that is new enough for share groups can produce by topic ID.
+    let produce = if has_share_groups { 13 } else { 11 };
+    response.api_keys.push(version((Produce, produce)));
     if has_share_groups {
         response.api_keys.extend(SHARE_GROUP_APIS.map(version));
         let share = FinalizedFeatureKey::default()
@@ -184,6 +189,20 @@ pub fn is_probe(frame: &Bytes) -> bool {
     let mut call = RawRequest::parse(frame);
     let request: AddPartitionsToTxnRequest = call.read(call.header.request_api_version);
     request.v3_and_below_producer_id.0 < 0
+}
+
+/// Returns the records that the request writes with a producer ID, outside any transaction.
+pub fn idempotent_records(frame: &Bytes) -> Vec<Record> {
+    if api_key(frame) != Produce {
+        return Vec::new();
+    }
+    let mut call = RawRequest::parse(frame);
+    let request: ProduceRequest = call.read(call.header.request_api_version);
+    let partitions = request.topic_data.iter().flat_map(|it| &it.partition_data);
+    partitions
+        .flat_map(decode)
+        .filter(|record| record.producer_id >= 0 && !record.transactional)
+        .collect()
 }
 
 pub fn text(text: &str) -> StrBytes {

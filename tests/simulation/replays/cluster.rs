@@ -1,7 +1,7 @@
 //! Builds the cluster that a run starts with: its dead letters, and the replay that may have come
 //! before.
 
-use crate::kafka::log::record;
+use crate::kafka::log::{PRODUCER_EXPIRY, record};
 use crate::kafka::share_group::ConsumerBehavior::{
     Accepts, AcceptsLate, Hangs, Random, Rejects, Releases,
 };
@@ -51,6 +51,10 @@ pub fn build(rng: &mut Rng) -> (Kafka, Vec<EarlierSend>) {
     // clock skew.
     system::advance(rng.pick(&[0, 2 * MAX_CLOCK_SKEW]));
     kafka.advance(now());
+    if rng.one_in(2) {
+        trace("the originals are older than a partition remembers their producer");
+        kafka.record_age = 2 * PRODUCER_EXPIRY;
+    }
     for _ in 0..rng.within(1..7) {
         kafka.produce();
     }

@@ -160,6 +160,7 @@ impl World<Replays> {
         let partitions = old.partitions.len();
         let configs = old.configs.clone();
         self.kafka.create_topic(topic, partitions).configs = configs;
+        self.outages.forbid_retries(0);
         self.publish_queue();
     }
 

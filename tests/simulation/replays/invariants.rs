@@ -2,14 +2,15 @@
 //! message starts with the name that docs/design/simulation.md gives the invariant.
 
 use super::oracle::{DeadLetters, WrittenRecord};
+use crate::kafka::log::Origin;
 use crate::kafka::share_group::RecordPosition;
 use crate::kafka::{DEAD_LETTERS, Kafka, LEDGER, SOURCE};
+use crate::sends::Batches;
 use crate::system::{Millis, now, trace};
 use kube::ResourceExt;
 use redrive::api::outcome::{self, Reason};
 use redrive::api::{DLQReplay, DLQReplayStatus, PartitionRanges, Preview, Progress, Tolerance};
 use redrive::kafka::offset_set::OffsetSet;
-use redrive::ledger::Outcome;
 use std::collections::{BTreeMap, BTreeSet};
 use std::ops::Range;
 
@@ -56,7 +57,7 @@ impl Invariants {
         let messages = kafka.messages_of(&name);
         let progress = status.progress.clone().unwrap_or_default();
         let listed = parse_ranges(&status.sent);
-        let sent = committed(&messages);
+        let sent = not_uncertain(&messages);
         assert!(
             listed.is_subset(&sent),
             "accurate sent list: {name} lists {listed:?} but sent {sent:?}"
@@ -84,7 +85,6 @@ impl Invariants {
 
     pub fn check_end<'r>(&self, kafka: &Kafka, replays: impl Iterator<Item = &'r DLQReplay>) {
         check_payload_integrity(kafka);
-        check_ledger_lists_sent(kafka);
         check_no_writes_after_fencing(kafka);
         self.check_no_writes_after_completion(kafka);
         self.check_no_writes_after_stop(kafka);
@@ -95,7 +95,7 @@ impl Invariants {
                 .as_ref()
                 .expect("a finished replay has a status");
             if reason(status) != Reason::LedgerLost {
-                check_status_lists_sent(&name, status, &kafka.messages_of(&name));
+                check_status_lists_sent(kafka, &name, status);
             }
             trace(format!("END {} ({name})", reason(status)));
         }
@@ -156,16 +156,16 @@ impl Invariants {
         }
     }
 
-    /// Allows one batch, because the network can delay the in-flight batch indefinitely.
+    /// Allows one batch, because the network can delay the in-flight batch indefinitely. It can
+    /// also still deliver a message that is already uncertain.
     fn check_no_writes_after_stop(&self, kafka: &Kafka) {
+        let intended = Batches::read(kafka);
         for (name, period) in &self.stops {
-            let origins = kafka
-                .messages_of(name)
-                .into_iter()
-                .map(|message| message.origin);
-            let batches: BTreeSet<_> = origins
-                .filter(|origin| period.contains(&origin.at))
-                .map(|origin| origin.transaction)
+            let messages = kafka.messages_of(name);
+            let batches: BTreeSet<_> = messages
+                .iter()
+                .filter(|message| period.contains(&message.origin.at) && !message.is_late())
+                .map(|message| intended.of(message).at)
                 .collect();
             assert!(
                 batches.len() <= 1,
@@ -188,70 +188,65 @@ fn check_payload_integrity(kafka: &Kafka) {
     }
 }
 
-fn check_ledger_lists_sent(kafka: &Kafka) {
-    let mut listed = BTreeSet::new();
-    for outcome in kafka.latest_entries::<Outcome>("outcome") {
-        for moved in &outcome.moves {
-            for (dlq_offset, offset) in moved.pairs() {
-                listed.insert((
-                    outcome.uid.clone(),
-                    (moved.dlq_partition, dlq_offset),
-                    (moved.target.partition as usize, offset),
-                ));
-            }
-        }
-    }
-    let mut sent = BTreeSet::new();
-    for message in kafka
-        .messages()
-        .into_iter()
-        .filter(|message| message.is_committed)
-    {
-        let (_, partition, offset) = message.position;
-        sent.insert((
-            message.replay().to_owned(),
-            message.dead_letter(),
-            (partition, offset),
-        ));
-    }
-    assert_eq!(
-        listed, sent,
-        "accurate sent list: the ledger differs from the committed records"
-    );
-}
-
-fn check_status_lists_sent(name: &str, status: &DLQReplayStatus, messages: &[WrittenRecord<'_>]) {
+fn check_status_lists_sent(kafka: &Kafka, name: &str, status: &DLQReplayStatus) {
+    let recorded = kafka.recorded_sends().into_values();
+    let sent = recorded.filter_map(|(replay, dead_letter)| (replay == name).then_some(dead_letter));
     assert_eq!(
         parse_ranges(&status.sent),
-        committed(messages),
+        sent.collect(),
         "accurate sent list: status.sent of {name} differs"
     );
-    let aborted: DeadLetters = messages
-        .iter()
-        .filter(|message| !message.is_committed)
-        .map(WrittenRecord::dead_letter)
-        .collect();
-    assert!(
-        aborted.is_subset(&parse_ranges(&status.uncertain)),
-        "accurate sent list: status.uncertain of {name} omits some of the aborted {aborted:?}"
-    );
+    for message in kafka.messages_of(name) {
+        let lists = if message.is_uncertain() {
+            [&status.uncertain, &status.in_doubt]
+        } else {
+            [&status.sent, &status.in_doubt]
+        };
+        assert!(
+            lists
+                .iter()
+                .any(|list| parse_ranges(list).contains(&message.dead_letter())),
+            "accurate sent list: the status of {name} omits {:?}",
+            message.dead_letter()
+        );
+    }
 }
 
+/// Nothing fences a plain batch, so a former owner can still deliver the batch of its last intent,
+/// and those that are already uncertain. Every run checks that the ledger accounts for them.
 fn check_no_writes_after_fencing(kafka: &Kafka) {
     // A claim applies to one dead-letter topic and is stored in the ledger, so recreating either
     // topic voids it.
     if kafka.was_recreated(DEAD_LETTERS) || kafka.was_recreated(LEDGER) {
         return;
     }
-    let ledger = kafka.ledger();
-    for WrittenRecord { origin, .. } in kafka.messages().iter().chain(&ledger) {
-        let is_fenced = ledger
+    let entries: Vec<_> = kafka.ledger().filter_map(|batch| batch.origin).collect();
+    let is_fenced = |origin: &Origin| {
+        entries
             .iter()
-            .any(|entry| entry.origin.term > origin.term && entry.origin.at < origin.at);
+            .any(|entry| entry.term > origin.term && entry.at < origin.at)
+    };
+    for origin in &entries {
         assert!(
-            !is_fenced,
-            "no writes after fencing: term {} wrote at {} ms",
-            origin.term, origin.at
+            !is_fenced(origin),
+            "no writes after fencing: term {} wrote to the ledger at {} ms",
+            origin.term,
+            origin.at
+        );
+    }
+
+    let intended = Batches::read(kafka);
+    let mut batches = BTreeMap::new();
+    for message in kafka
+        .messages()
+        .iter()
+        .filter(|it| is_fenced(&it.origin) && !it.is_late())
+    {
+        let (Origin { term, at, .. }, batch) = (message.origin, intended.of(message).at);
+        assert_eq!(
+            *batches.entry(term).or_insert(batch),
+            batch,
+            "no writes after fencing: term {term} wrote a second batch at {at} ms"
         );
     }
 }
@@ -328,7 +323,7 @@ fn check_settled_and_returned(
     };
     let accepted = messages
         .iter()
-        .filter(|message| message.is_committed && may_settle(&message.position))
+        .filter(|message| !message.is_uncertain() && may_settle(&message.position))
         .count() as i64;
     let failed = messages
         .iter()
@@ -344,7 +339,7 @@ fn check_settled_and_returned(
     );
     if reason == Reason::AllSettled || (reason == Reason::SettledLate && tolerance.is_zero()) {
         assert_eq!(
-            committed(messages).len() as i64,
+            not_uncertain(messages).len() as i64,
             accepted,
             "accurate settled count: the reason is {reason}, but not every message was accepted"
         );
@@ -354,7 +349,7 @@ fn check_settled_and_returned(
         assert!(
             messages
                 .iter()
-                .all(|message| !message.is_committed || has_result(&message.position)),
+                .all(|message| message.is_uncertain() || has_result(&message.position)),
             "accurate settled count: the reason is {reason}, but not every message has a result"
         );
     }
@@ -375,10 +370,10 @@ pub fn reason(status: &DLQReplayStatus) -> Reason {
     outcome::reason_of(&status.conditions).expect("every status has a reason")
 }
 
-fn committed(messages: &[WrittenRecord<'_>]) -> DeadLetters {
+fn not_uncertain(messages: &[WrittenRecord<'_>]) -> DeadLetters {
     messages
         .iter()
-        .filter(|message| message.is_committed)
+        .filter(|message| !message.is_uncertain())
         .map(WrittenRecord::dead_letter)
         .collect()
 }

@@ -12,10 +12,11 @@ use redrive::ledger::{Start, Unconfirmed};
 use redrive_core::backlog::OpenMessages;
 use std::collections::{BTreeMap, BTreeSet};
 
+/// A record that arrives after its recovery may have been overtaken, but not by one with its key.
 pub fn check_origin_order(messages: &Messages<'_>) {
     let kafka = messages.kafka;
     let mut last_origins = BTreeMap::new();
-    for written in kafka.messages() {
+    for written in kafka.messages().into_iter().filter(|it| !it.is_late()) {
         let value = written.value;
         let origin @ (origin_topic, origin_partition, origin_offset) = messages.origin(value);
         // Without the topic or the ledger that leads to its origin, a message is ordered by the
@@ -64,7 +65,7 @@ pub fn check_no_duplicates(messages: &Messages<'_>, user: &User) {
         // A dead letter that cannot be linked to the others of its message is unconfirmed on its
         // own.
         let may_be_ambiguous = kafka.was_recreated(SOURCE) || !messages.is_traceable(again.value);
-        let is_unconfirmed = !previous.is_committed
+        let is_unconfirmed = !previous.is_recorded
             || unconfirmed
                 .iter()
                 .any(|entry| previous.is_listed_in(&entry.value));
@@ -139,11 +140,11 @@ pub fn silently_lost(
             && is_out_of_reach
             && !unconfirmed.iter().any(|entry| sent.is_listed_in(entry))
     };
-    let committed = messages
+    let recorded = messages
         .sent
         .iter()
-        .filter(|sent| sent.is_committed && sent.topic == SOURCE);
-    committed
+        .filter(|sent| sent.is_recorded && sent.topic == SOURCE);
+    recorded
         .filter(is_lost)
         .map(|sent| sent.dead_letter)
         .collect()

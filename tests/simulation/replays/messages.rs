@@ -6,7 +6,7 @@ use crate::kafka::share_group::{DeadLetter, RecordPosition, ShareGroup};
 use crate::kafka::{DEAD_LETTERS, GROUP, Kafka, SOURCE};
 use crate::system::Millis;
 use bytes::Bytes;
-use redrive::ledger::{Dismissed, Uncertain, Unconfirmed};
+use redrive::ledger::{Dismissed, Unconfirmed};
 
 /// A record that a replay wrote, during the run or before it.
 pub struct SentRecord<'k> {
@@ -17,8 +17,10 @@ pub struct SentRecord<'k> {
     pub dead_letter: (i32, i64),
     pub topic: &'k str,
     pub position: RecordPosition,
+    /// When it was written, or became uncertain if that came first.
     pub at: Millis,
-    pub is_committed: bool,
+    /// Whether the ledger lists it as sent. Otherwise it is uncertain or in doubt.
+    pub is_recorded: bool,
 }
 
 impl SentRecord<'_> {
@@ -51,8 +53,9 @@ impl<'k> Messages<'k> {
             topic: SOURCE,
             position: send.position,
             at: send.at,
-            is_committed: true,
+            is_recorded: true,
         });
+        let recorded = kafka.recorded_sends();
         let during_run = kafka.messages().into_iter().map(|written| SentRecord {
             group: GROUP,
             value: written.value,
@@ -60,8 +63,11 @@ impl<'k> Messages<'k> {
             dead_letter: written.dead_letter(),
             topic: &kafka.topic_by_id(written.position.0).name,
             position: written.position,
-            at: written.origin.at,
-            is_committed: written.is_committed,
+            at: written
+                .origin
+                .at
+                .min(written.uncertain_since.unwrap_or(Millis::MAX)),
+            is_recorded: recorded.contains_key(&written.position),
         });
         let mut records: Vec<_> = before_run.chain(during_run).collect();
         records.sort_by_key(|record| record.at);
@@ -91,28 +97,19 @@ impl<'k> Messages<'k> {
     }
 
     /// Whether Kafka holds what is needed to find the origin of each dead letter of the message. A
-    /// record from an older version is traced through the dead letter that it was sent for, and an
-    /// aborted one only once a new owner has found it.
+    /// record from an older version is traced through the dead letter that it was sent for, and any
+    /// other only if the ledger has its offset.
     pub fn is_traceable(&self, value: &Option<Bytes>) -> bool {
         let has_failed = |sent: &&SentRecord<'_>| self.group.failed.contains(&sent.position);
         let replayed = self.sent.iter().chain(&self.sent_for_other_group);
-        let mut aborted = replayed
-            .filter(|sent| sent.value == value && !sent.is_committed)
+        let mut unrecorded = replayed
+            .filter(|sent| sent.value == value && !sent.is_recorded)
             .filter(has_failed);
         let mut earlier = self
             .earlier
             .iter()
             .filter(|send| send.dead_letter.value == *value);
-        earlier.all(|send| self.is_retained(&send.dead_letter))
-            && aborted.all(|sent| self.was_found(sent.position))
-    }
-
-    fn was_found(&self, (topic, partition, offset): RecordPosition) -> bool {
-        let entries = self.kafka.latest_entries::<Uncertain>("uncertain");
-        entries.iter().flat_map(|entry| &entry.moves).any(|found| {
-            (found.target_id, found.target.partition as usize) == (topic, partition)
-                && found.target_offsets.contains(offset)
-        })
+        earlier.all(|send| self.is_retained(&send.dead_letter)) && unrecorded.next().is_none()
     }
 
     pub fn is_retained(&self, dead_letter: &DeadLetter) -> bool {
@@ -146,7 +143,7 @@ impl<'k> Messages<'k> {
             let sent = self
                 .sent
                 .iter()
-                .rfind(|sent| sent.value == value && sent.topic == SOURCE && sent.is_committed);
+                .rfind(|sent| sent.value == value && sent.topic == SOURCE && sent.is_recorded);
             let dismissed_at = dismissals
                 .iter()
                 .filter(|(dismissed, _)| *dismissed == value)

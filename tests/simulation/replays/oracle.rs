@@ -2,14 +2,16 @@
 //! topics.
 
 use super::cluster::EARLIER_REPLAY;
-use crate::kafka::log::Origin;
+use crate::kafka::log::{Origin, StoredBatch};
 use crate::kafka::share_group::{DeadLetter, RecordPosition};
 use crate::kafka::wire::text;
-use crate::kafka::{Kafka, LEDGER, unedited};
+use crate::kafka::{Kafka, LEDGER, ModelTopic, unedited};
 use crate::system::Millis;
 use bytes::Bytes;
 use kafka_protocol::records::Record;
 use redrive::kafka::Coordinates;
+use redrive::kafka::offset_set::PartitionSets;
+use redrive::ledger::{Outcome, Uncertain};
 use serde::de::DeserializeOwned;
 use serde_json::Value;
 use std::collections::{BTreeMap, BTreeSet};
@@ -18,14 +20,15 @@ use uuid::Uuid;
 /// A set of dead letters, as partitions and offsets in the dead-letter topic.
 pub type DeadLetters = BTreeSet<(i32, i64)>;
 
-/// A record that an operator has written.
+/// A record that a replay has written. Consumers receive it at both isolation levels.
 pub struct WrittenRecord<'k> {
     pub record: &'k Record,
     /// The value before any edit, which identifies the message.
     pub value: &'k Option<Bytes>,
     pub position: RecordPosition,
     pub origin: Origin,
-    pub is_committed: bool,
+    /// When the ledger recorded the message as uncertain, if it has.
+    pub uncertain_since: Option<Millis>,
 }
 
 /// A ledger entry that an operator wrote during the run.
@@ -35,6 +38,8 @@ pub struct LedgerEntry<T> {
     pub value: T,
     /// When its transaction wrote it, or 0 if it had no transaction.
     pub at: Millis,
+    /// The lease term of its writer, or 0 if it had no transaction.
+    pub term: u64,
 }
 
 impl WrittenRecord<'_> {
@@ -57,6 +62,15 @@ impl WrittenRecord<'_> {
             .topic
     }
 
+    pub fn is_uncertain(&self) -> bool {
+        self.uncertain_since.is_some()
+    }
+
+    /// Whether the record arrived only after a recovery had given up on it.
+    pub fn is_late(&self) -> bool {
+        self.uncertain_since.is_some_and(|at| at <= self.origin.at)
+    }
+
     pub fn is_marked_as_edited(&self) -> bool {
         self.record.headers.contains_key(&text("redrive.edited"))
     }
@@ -67,41 +81,72 @@ impl WrittenRecord<'_> {
 }
 
 impl Kafka {
-    /// Returns all replayed records, committed or not.
-    ///
-    /// A record batch that reached both a topic and its recreated successor counts once. The first
-    /// topic was deleted while the transaction was open, so no `read_committed` consumer received
-    /// the records from it (docs/design/protocol.md, "What is not covered").
+    /// Returns all replayed records.
     pub fn messages(&self) -> Vec<WrittenRecord<'_>> {
-        let mut messages = Vec::<WrittenRecord<'_>>::new();
-        for message in self.transactional_records(|topic| topic != LEDGER) {
-            messages.retain(|earlier| !self.is_duplicate_in_deleted_topic(earlier, &message));
-            messages.push(message);
+        let uncertain = self.entries::<Uncertain>("uncertain");
+        let mut messages = Vec::new();
+        for topic in self.all_topics().filter(|topic| topic.name != LEDGER) {
+            for (partition, log) in topic.partitions.iter().enumerate() {
+                for batch in &log.batches {
+                    let Some(origin) = batch.origin else { continue };
+                    messages.extend(batch.records.iter().map(|record| WrittenRecord {
+                        record,
+                        value: self.value_before_edits(record),
+                        position: (topic.id, partition, record.offset),
+                        origin,
+                        uncertain_since: None,
+                    }));
+                }
+            }
+        }
+
+        for entry in &uncertain {
+            for message in messages
+                .iter_mut()
+                .filter(|it| it.replay() == entry.value.uid)
+            {
+                let (partition, offset) = message.dead_letter();
+                if entry.value.unlocated.contains(partition, offset) {
+                    message.uncertain_since = Some(entry.at);
+                }
+            }
         }
         messages
     }
 
-    fn is_duplicate_in_deleted_topic(
-        &self,
-        earlier: &WrittenRecord<'_>,
-        newer: &WrittenRecord<'_>,
-    ) -> bool {
-        let identity = |message: &WrittenRecord<'_>| {
-            (
-                message.origin.transaction,
-                message.position.1,
-                message.record.sequence,
-                message.dead_letter(),
-            )
-        };
-        let is_deleted = || {
-            self.deleted
-                .iter()
-                .any(|topic| topic.id == earlier.position.0)
-        };
-        earlier.position.0 != newer.position.0
-            && is_deleted()
-            && identity(earlier) == identity(newer)
+    /// Returns the dead letters that a recovery has left uncertain, with the ID of their topic.
+    pub fn uncertain_dead_letters(&self) -> BTreeSet<(Uuid, (i32, i64))> {
+        let mut all = BTreeSet::new();
+        for entry in self.entries::<Uncertain>("uncertain") {
+            all.extend(
+                locations(&entry.value.unlocated)
+                    .into_iter()
+                    .map(|it| (entry.dlq, it)),
+            );
+        }
+        all
+    }
+
+    /// Returns the replay and the dead letter of each record that the ledger lists as sent.
+    pub fn recorded_sends(&self) -> BTreeMap<RecordPosition, (String, (i32, i64))> {
+        let mut sends = BTreeMap::new();
+        let mut outcomes = self.entries::<Outcome>("outcome");
+        outcomes.retain(|entry| entry.term > 0);
+        let latest: BTreeMap<_, _> = outcomes.iter().map(|it| (&it.key, &it.value)).collect();
+        for outcome in latest.into_values() {
+            for moved in &outcome.moves {
+                for (dlq_offset, offset) in moved.pairs() {
+                    let position = (moved.target_id, moved.target.partition as usize, offset);
+                    let send = (outcome.uid.clone(), (moved.dlq_partition, dlq_offset));
+                    let previous = sends.insert(position, send);
+                    assert_eq!(
+                        previous, None,
+                        "accurate ledger: it lists {position:?} twice"
+                    );
+                }
+            }
+        }
+        sends
     }
 
     pub fn messages_of(&self, replay: &str) -> Vec<WrittenRecord<'_>> {
@@ -111,34 +156,28 @@ impl Kafka {
             .collect()
     }
 
-    pub fn ledger(&self) -> Vec<WrittenRecord<'_>> {
-        self.transactional_records(|topic| topic == LEDGER)
-            .into_iter()
-            .filter(|entry| entry.is_committed)
-            .collect()
+    /// Returns the record batches of the ledger, except those of open or aborted transactions.
+    pub fn ledger(&self) -> impl Iterator<Item = &StoredBatch> {
+        let ledgers = self.all_topics().filter(|topic| topic.name == LEDGER);
+        let logs = ledgers.flat_map(|topic| &topic.partitions);
+        logs.flat_map(|log| log.truncated.iter().chain(&log.batches))
+            .filter(|batch| {
+                let transaction = batch.origin.and_then(|origin| origin.transaction);
+                transaction.is_none_or(|number| self.transactions.committed.contains(&number))
+            })
     }
 
     /// Returns the committed ledger entries of one kind, oldest first within each dead-letter
     /// topic.
     pub fn entries<T: DeserializeOwned>(&self, kind: &str) -> Vec<LedgerEntry<T>> {
-        let ledgers = self
-            .deleted
-            .iter()
-            .chain(self.topics.values())
-            .filter(|topic| topic.name == LEDGER);
         let mut entries = Vec::new();
-        for batch in ledgers
-            .flat_map(|topic| &topic.partitions)
-            .flat_map(|log| &log.batches)
-        {
-            if batch
-                .origin
-                .is_some_and(|origin| !self.transactions.committed.contains(&origin.transaction))
-            {
-                continue;
-            }
+        for batch in self.ledger() {
             for record in batch.records.iter().filter(|record| !record.control) {
                 let key = str::from_utf8(record.key.as_deref().expect("a key")).expect("text");
+                // Most entries are of another kind, and the workloads call this in every step.
+                if !key[uuid::fmt::Hyphenated::LENGTH + 1..].starts_with(kind) {
+                    continue;
+                }
                 let parts: Vec<_> = key.split('/').collect();
                 if parts[1] != kind
                     || parts.get(2) == Some(&EARLIER_REPLAY)
@@ -155,6 +194,7 @@ impl Kafka {
                     value: serde_json::from_value(json["entry"].take())
                         .expect("an entry of its kind"),
                     at: batch.origin.map_or(0, |origin| origin.at),
+                    term: batch.origin.map_or(0, |origin| origin.term),
                 });
             }
         }
@@ -192,6 +232,9 @@ impl Kafka {
     /// Only a message that has failed can have been edited.
     fn value_before_edits<'k>(&'k self, record: &'k Record) -> &'k Option<Bytes> {
         let unedited = unedited(&record.value);
+        if unedited == record.value {
+            return &record.value;
+        }
         let mut failed = self
             .group
             .dead_letters
@@ -202,39 +245,13 @@ impl Kafka {
             .unwrap_or(&record.value)
     }
 
-    fn transactional_records(
-        &self,
-        includes_topic: impl Fn(&str) -> bool,
-    ) -> Vec<WrittenRecord<'_>> {
-        let mut written = Vec::new();
-        for topic in self
-            .deleted
-            .iter()
-            .chain(self.topics.values())
-            .filter(|topic| includes_topic(&topic.name))
-        {
-            for (partition, log) in topic.partitions.iter().enumerate() {
-                for batch in &log.batches {
-                    let Some(origin) = batch.origin else { continue };
-                    let is_committed = self.transactions.committed.contains(&origin.transaction);
-                    for record in &batch.records {
-                        let position = (topic.id, partition, record.offset);
-                        let value = if topic.name == LEDGER {
-                            &record.value
-                        } else {
-                            self.value_before_edits(record)
-                        };
-                        written.push(WrittenRecord {
-                            record,
-                            value,
-                            position,
-                            origin,
-                            is_committed,
-                        });
-                    }
-                }
-            }
-        }
-        written
+    pub fn all_topics(&self) -> impl Iterator<Item = &ModelTopic> {
+        self.deleted.iter().chain(self.topics.values())
     }
+}
+
+pub fn locations(sets: &PartitionSets) -> DeadLetters {
+    sets.iter()
+        .flat_map(|(partition, offsets)| offsets.iter().map(|offset| (*partition, offset)))
+        .collect()
 }

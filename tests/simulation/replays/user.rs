@@ -98,7 +98,10 @@ impl World<Replays> {
             "dlqRef": {"name": GROUP},
             "action": if rng.one_in(dismissal_odds) { "Dismiss" } else { rng.pick(&["Preview", "Replay", "Replay"]) },
             "strategy": if user.targets_archive || rng.one_in(3) { "AllAtOnce" } else { "Canary" },
-            "target": user.targets_archive.then(|| json!({"topic": ARCHIVE})),
+            "target": {
+                "topic": user.targets_archive.then_some(ARCHIVE),
+                "timestamp": rng.one_in(3).then_some("Original"),
+            },
             "selection": selection,
             "edit": edit,
             "allowOtherReaders": [OTHER_GROUP],
@@ -207,6 +210,7 @@ impl World<Replays> {
         };
         trace(format!("the user pauses {name}"));
         self.workload.user.pauses += 1;
+        self.outages.forbid_retries(duration);
         self.api.replays.edit(&name, |spec| spec.suspend = true);
         self.workload.invariants.expect_stop(&name, duration);
         self.schedule(duration, move |world| {
@@ -219,6 +223,7 @@ impl World<Replays> {
         for name in &self.workload.user.unfinished {
             trace(format!("the user cancels {name}"));
             self.api.replays.edit(name, |spec| spec.cancel = true);
+            self.outages.forbid_retries(0);
             self.workload.invariants.expect_stop(name, Millis::MAX);
         }
     }
@@ -234,6 +239,7 @@ impl World<Replays> {
         };
         trace(format!("the user deletes {name}"));
         self.api.replays.delete(&name);
+        self.outages.forbid_retries(0);
         self.workload.invariants.expect_stop(&name, Millis::MAX);
         self.mark_finished(&name);
     }

@@ -363,7 +363,7 @@ fn lost_ledger_tail_is_a_new_loss_despite_an_old_annotation() {
                 .iter()
                 .rposition(|batch| !batch.records[0].transactional)
                 .expect("an entry");
-            log.batches.truncate(accepted_loss + 1);
+            log.truncated = log.batches.split_off(accepted_loss + 1);
             log.end = log.batches[accepted_loss].offsets.end;
         })
     });
