@@ -23,7 +23,7 @@ use super::system::{EPOCH, Millis};
 use bytes::Bytes;
 use kafka_protocol::ResponseError;
 use kafka_protocol::records::Record;
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use uuid::Uuid;
 
 /// What the two kinds of edit append to a value.
@@ -102,6 +102,8 @@ pub struct Kafka {
     pub topic_faults: BTreeMap<String, TopicFault>,
     /// Leaders reject every plain idempotent batch with this error, even a duplicate.
     pub rejection: Option<ResponseError>,
+    /// The values that were rejected as too large in a batch of their own. This is for the oracle.
+    pub oversized: BTreeSet<Option<Bytes>>,
     /// Leaders append every plain idempotent batch, and then respond with this error.
     pub error_after_append: Option<ResponseError>,
     /// How old the timestamps of the application's new records are.
@@ -135,6 +137,7 @@ impl Kafka {
             quota: None,
             topic_faults: BTreeMap::new(),
             rejection: None,
+            oversized: BTreeSet::new(),
             error_after_append: None,
             record_age: 0,
             events: Vec::new(),

@@ -264,6 +264,7 @@ impl<'w> Oracle<'w> {
             || self.was_corrected(message, now())
             || (facts.is_compacted && (is_shifted || self.has_newer_record(message)))
             || (facts.is_automatic && (predates_ledger || is_shifted || may_have_been_handled))
+            || (facts.is_automatic && self.kafka.oversized.contains(&self.kafka.record_at(message).value))
             || (facts.is_automatic && self.dismissal_of(message).is_some())
             || (facts.is_automatic && self.seems_older_than_second_queue(message))
     }

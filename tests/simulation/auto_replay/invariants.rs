@@ -2,7 +2,7 @@
 //! message has a unique value.
 
 use super::AutoReplays;
-use crate::kafka::share_group::RecordPosition;
+use crate::kafka::share_group::{DeadLetter, RecordPosition};
 use crate::kafka::wire;
 use crate::kafka::{GROUP, SOURCE};
 use crate::replays::oracle::WrittenRecord;
@@ -100,24 +100,27 @@ impl World<AutoReplays> {
         }
     }
 
-    /// Returns the messages that have been neither processed nor parked. One whose last attempt is
-    /// uncertain waits for a user.
+    /// Returns the messages that are neither processed, parked nor unconfirmed.
     pub(super) fn unresolved(&self) -> Vec<Value> {
-        let uncertain = self.kafka.uncertain_dead_letters();
-        let dead_letters = &self.kafka.group.dead_letters;
-        let is_unconfirmed = |value: &Value| {
-            let failures = || dead_letters.iter().filter(|it| it.value == *value);
-            let last = failures().map(|it| it.source).max();
-            failures()
-                .any(|it| Some(it.source) == last && uncertain.contains(&(it.topic, it.location)))
-        };
         let mut values = self.values(|_| true);
-        for resolved in [self.delivered(), self.parked()] {
+        for resolved in [self.delivered(), self.parked(), self.unconfirmed()] {
             values.retain(|value| !resolved.contains(value));
         }
-        values
-            .into_iter()
-            .filter(|value| !is_unconfirmed(value))
+        values.into_iter().collect()
+    }
+
+    /// Returns the messages whose last attempt is uncertain. They wait for a user.
+    fn unconfirmed(&self) -> BTreeSet<Value> {
+        let uncertain = self.kafka.uncertain_dead_letters();
+        let failures = &self.kafka.group.dead_letters;
+        let is_last = |failure: &DeadLetter| {
+            let mut others = failures.iter().filter(|it| it.value == failure.value);
+            others.all(|other| other.source <= failure.source)
+        };
+        failures
+            .iter()
+            .filter(|it| uncertain.contains(&(it.topic, it.location)) && is_last(it))
+            .map(|failure| failure.value.clone())
             .collect()
     }
 
@@ -344,10 +347,13 @@ impl World<AutoReplays> {
                     !last.is_uncertain() && self.kafka.group.failed.contains(&last.position)
                 })
         };
+        // A message that a broker has rejected is held, which parks it at once.
+        let held = &(&self.kafka.oversized - &self.delivered()) - &self.unconfirmed();
         self.sends()
             .into_iter()
             .filter(|(_, sends)| is_parked(sends))
             .map(|(value, _)| value)
+            .chain(held)
             .collect()
     }
 

@@ -174,6 +174,9 @@ impl Kafka {
     ) -> Result<i64, ResponseError> {
         self.log_at(broker, &partition.topic, partition.partition)?;
         if let Some(error) = self.rejection {
+            if let ([record], ResponseError::MessageTooLarge) = (&records[..], error) {
+                self.oversized.insert(record.value.clone());
+            }
             return Err(error);
         }
 
