@@ -171,7 +171,7 @@ async fn kill_between_steps_leaves_the_rest_to_next_replay() {
     let scenario = Scenario::with_dead_letters(name, 60).await;
     scenario.start_consumer(accept()).await;
     // The claim and the start take one transaction each and every step takes two, so the ninth is
-    // the intent of step 4.
+    // the intent of step 4. Its commit is lost, so that step never begins.
     let gate = Gate {
         api: END_TXN,
         contains: vec![scenario.ledger()],
@@ -188,7 +188,7 @@ async fn kill_between_steps_leaves_the_rest_to_next_replay() {
     held.reached().await;
     scenario.operator.kill();
     scenario.operator.until_exited().await;
-    held.release();
+    held.discard();
     let _second = Operator::start(name, &[]).await;
     let (reason, status) = scenario.until_finished("killed").await;
     assert_eq!(
