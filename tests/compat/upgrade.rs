@@ -122,7 +122,11 @@ async fn current_operator_resumes_a_replay_that_the_last_release_paused() {
     let (reason, status) = scenario.until_finished("all").await;
     assert_eq!(reason, "AllSettled", "{}", message(&status));
     assert_eq!(send_counts(&status), (DEAD_LETTERS, 0));
-    scenario.assert_status_matches_kafka("all", &status).await;
+    // The release has left its markers in the topic, but no aborted record.
+    let sent = dead_letter_headers(&scenario.dead_letter_topic(), &[&status.sent]);
+    for isolation in ["read_committed", "read_uncommitted"] {
+        assert_eq!(scenario.replayed(name, "all", isolation).await, sent);
+    }
     assert_all_processed_once(scenario).await;
 }
 
@@ -172,7 +176,7 @@ async fn current_operator_recovers_a_transaction_that_the_last_release_left_open
 #[tokio::test]
 async fn last_release_refuses_an_open_intent_of_the_current_operator() {
     let name = "compat-rollback";
-    let refusal = format!("it has format version {WRITTEN_FORMAT}");
+    let cause = format!("it has format version {WRITTEN_FORMAT}");
     let mut queue = Queue::start(name, QueueKind::ShareGroupDLQ).await;
     queue.fill(DEAD_LETTERS, 0).await;
     let spec = json!({"onInterruption": "Resume"});
@@ -182,16 +186,21 @@ async fn last_release_refuses_an_open_intent_of_the_current_operator() {
     let entries = clients.read(&ledger, "read_uncommitted").await;
 
     let released = spawn_released_operator(&queue.scenario).await;
-    queue.until_condition("Replayable", &refusal).await;
-    let is_refused = |status: &DLQReplayStatus| message(status).contains(&refusal);
+    queue.until_condition("Replayable", &cause).await;
+    let is_refused = |status: &DLQReplayStatus| message(status).contains(&cause);
     queue
         .scenario
-        .until_replay("all", "the refusal", is_refused)
+        .until_replay("all", "the replay to wait", is_refused)
         .await;
     terminate(released).await;
     let replayed = queue.scenario.replayed(name, "all", "read_uncommitted");
     assert_eq!(replayed.await, [""; 0]);
-    assert_eq!(clients.read(&ledger, "read_uncommitted").await, entries);
+    // It cannot read that the topic is owned, and records that again.
+    let after = clients.read(&ledger, "read_uncommitted").await;
+    for added in &after[entries.len()..] {
+        let key = String::from_utf8_lossy(added.key.as_deref().unwrap_or_default());
+        assert!(key.ends_with("/owned"), "the release wrote {key}");
+    }
 
     // The first step has ten messages.
     queue.scenario.operator = Operator::start(name, &[]).await;

@@ -5,6 +5,7 @@ use super::{Filler, Kafka, Operator, outgoing_dead_letter};
 use bytes::Bytes;
 use redrive_kafka::admin::Admin;
 use redrive_kafka::offset_set::OffsetSet;
+use redrive_kafka::record::BATCH_OVERHEAD;
 use redrive_kafka::sender::OutgoingRecord;
 use redrive_kafka::{TopicId, TopicPartition};
 use redrive_ledger::{
@@ -119,8 +120,10 @@ impl Backfill {
             let entries = self.entries(queue, source_id, &offsets);
             let entries = entries.map(|entry| entry.outgoing(&self.ledger, dlq_id));
             // One record batch holds whole replays, or an operator could recover an open intent.
-            let added: usize = entries.iter().map(OutgoingRecord::batch_bytes).sum();
-            if bytes + added > Filler::BATCH_BYTES {
+            // A later record of a batch is up to three bytes longer than its first.
+            let size = |record: &OutgoingRecord| record.batch_bytes() - BATCH_OVERHEAD + 3;
+            let added: usize = entries.iter().map(size).sum();
+            if 2 * BATCH_OVERHEAD + bytes + added > Filler::BATCH_BYTES {
                 self.write(records.drain(..)).await;
                 bytes = 0;
             }
