@@ -12,7 +12,7 @@ use std::path::{Path, PathBuf};
 use std::process::ExitCode;
 use std::time::Duration;
 
-/// Kubernetes operator for the dead-letter queues of Kafka share groups.
+/// Kubernetes operator for Kafka dead-letter queues.
 #[derive(Parser)]
 #[command(name = "redrive", version)]
 struct Arguments {

@@ -11,7 +11,7 @@ use redrive::kafka::Isolation::{ReadCommitted, ReadUncommitted};
 use redrive::kafka::TopicPartition;
 use redrive::kafka::admin::{Admin, OffsetSpec};
 use redrive::kafka::record::Header;
-use redrive::kafka::sender::{OutgoingRecord, SendError, TransactionalProducer};
+use redrive::kafka::sender::{OutgoingRecord, Rejection, SendError, TransactionalProducer};
 use redrive::kafka::settings::Settings;
 use std::sync::Arc;
 
@@ -45,7 +45,7 @@ fn incompressible(topic: &TestTopic, partition: i32, bytes: usize) -> OutgoingRe
     OutgoingRecord::new(partition_of(topic, partition), None, Some(value))
 }
 
-/// Returns the indexes of the records that the error rejects.
+/// Returns the indexes of the records that the error blames.
 #[track_caller]
 fn rejected(error: &SendError) -> &[usize] {
     match error {
@@ -196,11 +196,11 @@ async fn rejected_record_is_not_reported_as_fencing() {
         ..outgoing(&topic, partition, "")
     };
     let error = producer
-        .transact(vec![keyed(0), keyed(0), keyed(1)])
+        .transact(vec![keyed(0), keyed(1), keyed(0), keyed(1)])
         .await
         .err()
         .unwrap();
-    assert_eq!(rejected(&error), [2]);
+    assert_eq!(rejected(&error), [1, 3]);
 }
 
 #[tokio::test]
@@ -212,7 +212,7 @@ async fn missing_target_is_rejected() {
         .await
         .err()
         .unwrap();
-    assert_eq!(rejected(&error), [0]);
+    assert_eq!(error.rejection(), Some(Rejection::Topic));
     topic.name.push_str(".never");
     let producer = take_over(&topic, &transactional_id()).await;
     let error = producer

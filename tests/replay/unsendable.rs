@@ -447,6 +447,32 @@ async fn size_limit_lowered_mid_run_skips_only_the_large_record() {
 }
 
 #[tokio::test]
+async fn size_limit_lowered_mid_run_stops_no_record_that_fits() {
+    let (name, to) = ("unsendable-fitting", "unsendable-fitting-to");
+    let scenario = Scenario::with_dead_letters(name, 60).await;
+    scenario.clients.create_topic(to, 1, json!({})).await;
+    let spec = json!({
+        "action": "Replay", "strategy": "AllAtOnce", "target": {"topic": to}, "messagesPerSecond": 1,
+    });
+    scenario.create_replay("try", spec).await;
+    scenario.until_sent("try", 2).await;
+
+    let set = json!({"max.message.bytes": "1000", "compression.type": "uncompressed"});
+    let change = json!({"resource": "TOPIC", "name": to, "set": set});
+    scenario.clients.request("alterConfigs", change).await;
+    scenario
+        .patch_replay("try", json!({"messagesPerSecond": 100}))
+        .await;
+
+    let (reason, status) = scenario.until_finished("try").await;
+    assert_eq!(reason, "SentWithoutCheck", "{}", message(&status));
+    assert_eq!(progress(&status).sent, 60);
+    scenario
+        .assert_status_matches_topic(to, "try", &status)
+        .await;
+}
+
+#[tokio::test]
 async fn dead_letters_deleted_mid_run_are_skipped() {
     let scenario = Scenario::with_dead_letters("unsendable-retained", 30).await;
     scenario.start_consumer(accept()).await;

@@ -360,7 +360,6 @@ async fn recreated_topic_is_not_written_to() {
     for producer in [connected, fresh.await.unwrap()] {
         let (result, delivered) = deliver(producer, numbered(&topic, 1..3)).await;
         let error = result.unwrap_err();
-        assert_eq!(rejected(&error), [0, 1]);
         assert_eq!(error.rejection(), Some(Rejection::Topic));
         assert!(delivered.unclear.is_empty());
     }

@@ -26,8 +26,6 @@ pub mod unsendable;
 use self::batch::{ReplayBatch, Routing};
 use self::intent::IntendedBatch;
 use self::route::LimitsByTopic;
-use self::unsendable::Unsendable;
-use super::accounting::Account;
 use super::settle::sampler;
 use super::steps::{ActiveSteps, POLL_INTERVAL};
 use super::{Job, Requests, Run, RunError, evidence};
@@ -220,9 +218,8 @@ impl Run {
         let Some(steps) = self.phase.steps_mut() else {
             return Ok(false);
         };
-        if !self.job.skip_unsendable
-            && let Some(messages) = steps.find_unsendable(batch, &self.account)
-        {
+        if !self.job.skip_unsendable && !batch.unsendable.is_empty() {
+            let messages = batch.unsendable.clone();
             return Err(RunError::Unsendable { messages });
         }
         // Without live traffic, a step that settles nothing does not grow, so skipping a busy key
@@ -255,22 +252,6 @@ impl ActiveSteps {
         }
         let wait = self.rate_limiter.next_batch_at(self.pacer.rate) - self.clock.now();
         (wait > 0).then(|| Duration::from_millis(wait.unsigned_abs()))
-    }
-
-    /// The unsendable messages of `batch` or, if it has none, the unsent messages that a broker
-    /// rejected earlier.
-    fn find_unsendable(
-        &mut self,
-        batch: &ReplayBatch,
-        account: &Account,
-    ) -> Option<Vec<Unsendable>> {
-        let mut unsendable = batch.unsendable.clone();
-        if unsendable.is_empty() {
-            let remaining = account.remaining();
-            unsendable = std::mem::take(&mut self.suspects);
-            unsendable.retain(|message| remaining.contains(message.partition, message.offset));
-        }
-        (!unsendable.is_empty()).then_some(unsendable)
     }
 }
 

@@ -17,7 +17,6 @@ use super::send::dead_letters::DeadLetterReader;
 use super::send::editing::BatchEditor;
 use super::send::intent::TargetEnds;
 use super::send::rate::RateLimiter;
-use super::send::unsendable::Unsendable;
 use super::settle::hold::GracePeriod;
 use super::settle::lag::LagMeter;
 use super::settle::loss_detection::LossDetector;
@@ -84,9 +83,6 @@ pub(super) struct ActiveSteps {
     /// The settled batches, which the next owner does not have to check again.
     pub settled: Option<Settled>,
     pub recorded: RecordedState,
-    /// A broker rejected one of these messages, so sending must stop. The targets' current limits
-    /// may identify which one.
-    pub suspects: Vec<Unsendable>,
     pub rate_limiter: RateLimiter,
     finished_steps: Vec<Step>,
     pub loss_detector: LossDetector,
@@ -166,7 +162,6 @@ impl ActiveSteps {
             next_batch: 0,
             settled: None,
             recorded: RecordedState::default(),
-            suspects: Vec::new(),
             rate_limiter: RateLimiter::default(),
             finished_steps: Vec::new(),
             loss_detector: LossDetector::new(),

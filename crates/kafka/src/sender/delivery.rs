@@ -217,8 +217,14 @@ impl Delivery {
             RequestError::Broker(broker_error)
                 if is_definite && classify_rejection(&broker_error).is_some() =>
             {
+                let indexes = &self.queue.indexes_of(&tp)[batch.records.clone()];
+                let named = failure.invalid.iter().filter_map(|at| indexes.get(*at));
                 SendError::Rejected {
-                    records: self.queue.indexes_of(&tp)[batch.records.clone()].to_vec(),
+                    records: if let [only] = indexes {
+                        vec![*only]
+                    } else {
+                        named.copied().collect()
+                    },
                     target,
                     broker_error,
                 }

@@ -26,11 +26,11 @@ pub enum SendError {
     #[error("could not begin the transaction: {cause}")]
     BeginFailed { cause: RequestError },
     /// A record batch or its target was rejected, and a retry would be rejected too. One record is
-    /// enough for that. Callers that need to know which must check beforehand for records above the
-    /// topic's `max.message.bytes` and for null keys in compacted topics.
+    /// enough for that.
     #[error("{target} rejected a record batch: {broker_error}")]
     Rejected {
-        /// The indexes of the batch's records.
+        /// The indexes of the records that are known to be at fault. A broker names those with an
+        /// invalid timestamp or key, but none if the batch is too large.
         records: Vec<usize>,
         target: TopicPartition,
         broker_error: BrokerError,

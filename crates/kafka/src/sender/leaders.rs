@@ -45,6 +45,8 @@ pub(super) struct Failure {
     pub may_have_written: bool,
     /// Whether the leader would respond to a retry in the same way.
     pub is_final: bool,
+    /// The records that the leader names as invalid, by their index in the batch.
+    pub invalid: Vec<usize>,
 }
 
 impl Failure {
@@ -54,6 +56,7 @@ impl Failure {
             cause,
             may_have_written: false,
             is_final: false,
+            invalid: Vec::new(),
         }
     }
 
@@ -69,6 +72,7 @@ impl Failure {
             may_have_written: !precedes_append(&broker_error),
             is_final: !broker_error.is_retriable_at_leader(),
             cause: RequestError::Broker(broker_error),
+            invalid: Vec::new(),
         }
     }
 }
@@ -316,7 +320,14 @@ fn read_partition(result: &PartitionProduceResponse) -> Attempt {
     let message = offender.and_then(|record| record.batch_index_error_message.as_deref());
     let message = message.or(result.error_message.as_deref());
     match BrokerError::from_code(result.error_code, message) {
-        Some(broker_error) => Err(Failure::responded(broker_error)),
+        Some(broker_error) => Err(Failure {
+            invalid: result
+                .record_errors
+                .iter()
+                .filter_map(|record| record.batch_index.try_into().ok())
+                .collect(),
+            ..Failure::responded(broker_error)
+        }),
         None if result.base_offset < 0 => Err(without_offset()),
         None => Ok(result.base_offset),
     }

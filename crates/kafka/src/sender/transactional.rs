@@ -104,7 +104,7 @@ impl TransactionalProducer {
             let added = coordinator
                 .add_partitions(producer.identity, &partitions, deadline)
                 .await;
-            added.map_err(|(tp, cause)| add_partitions_failed(&queue, tp, cause))?;
+            added.map_err(|(tp, cause)| add_partitions_failed(tp, cause))?;
         }
 
         let mut delivery = Delivery::new(producer, queue);
@@ -147,17 +147,13 @@ impl Transaction {
     }
 }
 
-fn add_partitions_failed(
-    queue: &Queue,
-    tp: Option<TopicPartition>,
-    cause: RequestError,
-) -> SendError {
+fn add_partitions_failed(tp: Option<TopicPartition>, cause: RequestError) -> SendError {
     match (tp, cause) {
         (Some(target), RequestError::Broker(broker_error))
             if classify_rejection(&broker_error).is_some() =>
         {
             SendError::Rejected {
-                records: queue.indexes_of(&target).to_vec(),
+                records: Vec::new(),
                 target,
                 broker_error,
             }

@@ -2,7 +2,7 @@
 
 use super::batch::{self, ReplayBatch};
 use super::intent::IntendedBatch;
-use super::unsendable::{Unsendable, UnsendableReason};
+use super::unsendable::UnsendableReason;
 use super::{PIPELINE_RATE, routing};
 use crate::api::text::counted;
 use crate::engine::accounting;
@@ -278,8 +278,8 @@ impl Run {
         }
     }
 
-    /// A broker's rejection is permanent, but does not identify the record. If unsendable messages
-    /// may be skipped, the batches shrink until it does. Otherwise sending stops.
+    /// A record that a broker rejects is unsendable. If the broker does not say which one it is, the
+    /// batches shrink until it is alone, and the others are sent.
     async fn judge_error(
         &mut self,
         error: SendError,
@@ -308,36 +308,16 @@ impl Run {
             }
             error => return OwnershipError::from(error).into(),
         };
-        let Some(steps) = self.phase.steps_mut() else {
-            return RunError::RecordRejected;
-        };
 
-        let reason = match records.len() {
-            1 => UnsendableReason::Rejected { target, reason },
-            batch_size => UnsendableReason::RejectedInBatch {
-                target,
-                batch_size,
-                reason,
-            },
-        };
-        if !self.job.skip_unsendable {
-            let suspect = |index: &usize| Unsendable {
-                partition: dead_letters[*index].partition,
-                offset: dead_letters[*index].offset,
-                reason: reason.clone(),
-            };
-            steps.suspects = records.iter().map(suspect).collect();
-        } else if let [index] = records[..] {
-            let SelectedDeadLetter {
-                partition, offset, ..
-            } = *dead_letters[index];
-            tracing::warn!(
-                partition,
-                offset,
-                "skipping a message that the broker has rejected"
-            );
-            self.account.rejected.insert(partition, offset);
-            steps.builder.mark_rejected(&dead_letters[index], reason);
+        tracing::warn!(%target, identified = records.len(), "a broker has rejected a record batch");
+        let reason = UnsendableReason::Rejected { target, reason };
+        for dead_letter in records.iter().map(|index| &dead_letters[*index]) {
+            if self.job.skip_unsendable {
+                dead_letter.id().add_to(&mut self.account.rejected);
+            }
+            if let Some(steps) = self.phase.steps_mut() {
+                steps.builder.mark_rejected(dead_letter, reason.clone());
+            }
         }
         RunError::RecordRejected
     }

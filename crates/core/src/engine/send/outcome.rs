@@ -45,7 +45,7 @@ impl Run {
         self.account.in_doubt = batch.unclear;
 
         match batch.error {
-            // The targets' current limits may identify the record.
+            // The targets' limits may have changed.
             Some(RunError::RecordRejected) => {
                 self.fetch_limits().await?;
                 Err(RunError::RecordRejected)

@@ -57,15 +57,6 @@ pub enum UnsendableReason {
         target: TopicPartition,
         reason: String,
     },
-    #[error(
-        "{target} rejected it or another of the {batch_size} records sent with it, without saying \
-         which: {reason}"
-    )]
-    RejectedInBatch {
-        target: TopicPartition,
-        batch_size: usize,
-        reason: String,
-    },
 }
 
 /// Describes the first unsendable message, counts the others, and lists them all.
