@@ -195,7 +195,7 @@ async fn last_release_refuses_an_open_intent_of_the_current_operator() {
     terminate(released).await;
     let replayed = queue.scenario.replayed(name, "all", "read_uncommitted");
     assert_eq!(replayed.await, [""; 0]);
-    // It cannot read that the topic is owned, and records that again.
+    // The release cannot read that the topic is owned, and records that again.
     let after = clients.read(&ledger, "read_uncommitted").await;
     for added in &after[entries.len()..] {
         let key = String::from_utf8_lossy(added.key.as_deref().unwrap_or_default());

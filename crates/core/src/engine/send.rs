@@ -95,7 +95,9 @@ impl Run {
             };
             let next_intent = current.as_ref().map(|batch| batch.intent.clone());
             if let Err(error) = self.record_outcome(sent, next_intent).await {
-                if let Some(unsent) = current.filter(|_| self.owner.is_some()) {
+                if let Some(unsent) = current
+                    && self.owner.is_some()
+                {
                     self.record(vec![LedgerEntry::Intent(unsent.intent.withdrawn())])
                         .await?;
                 }

@@ -41,7 +41,7 @@ pub struct TargetSearch<'i> {
 }
 
 struct FoundRecord {
-    /// Its `source_id` is nil, and it has no origin if an older version wrote the record.
+    /// The message, with a nil `source_id`. It has no origin if an older version wrote the record.
     dead_letter: SelectedDeadLetter,
     target: TopicPartition,
     offset: i64,

@@ -165,8 +165,9 @@ impl Run {
         };
 
         let topic = self.job.queue.dead_letter_topic_id;
-        let may_send = self.job.ownerships.note_batch(topic, last.clone());
-        self.producer = delivered.producer.filter(|_| may_send);
+        if self.job.ownerships.note_batch(topic, last.clone()) {
+            self.producer = delivered.producer;
+        }
         self.account.in_doubt = accounting::dead_letters(&last.acknowledged);
         self.account.in_doubt.add(&last.unclear);
         last

@@ -66,11 +66,10 @@ impl Run {
         self.account.add_skipped(skipped);
 
         let sent = dead_letters(moves).count();
-        let Some(steps) = self
-            .phase
-            .steps_mut()
-            .filter(|_| sent + skipped.count() > 0)
-        else {
+        if sent + skipped.count() == 0 {
+            return;
+        }
+        let Some(steps) = self.phase.steps_mut() else {
             return;
         };
         steps.next_batch += 1;
