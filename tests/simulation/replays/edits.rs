@@ -99,7 +99,7 @@ pub fn check_edits_are_applied(messages: &Messages<'_>) {
 }
 
 /// Once an edit may have reached a topic, its original is never sent there. "No duplicates" covers
-/// the opposite order.
+/// the opposite order. Nothing can stop an uncertain record that a user has resent meanwhile.
 pub fn check_no_original_after_edit(messages: &Messages<'_>) {
     let kafka = messages.kafka;
     // Without the evidence that links its dead letters, the user decides about each.
@@ -117,6 +117,7 @@ pub fn check_no_original_after_edit(messages: &Messages<'_>) {
             other.record.value == *edited.value
                 && other.position.0 == edited.position.0
                 && other.origin.at > edited.origin.at
+                && !other.is_late()
         };
         let original = all
             .iter()
