@@ -247,19 +247,31 @@ impl World<Service> {
     }
 
     pub fn is_sending(&self) -> bool {
-        self.kafka.topics[SOURCE]
-            .partitions
-            .iter()
-            .any(|log| log.end_for(true) < log.end)
+        self.messages_in_flight() > 0
     }
 
-    /// Counts the records of the open transaction, and the failures that may not be committed.
+    /// Counts the messages of the last intent, unless an outcome has followed it.
+    fn messages_in_flight(&self) -> usize {
+        let Some(intent) = self
+            .kafka
+            .entries::<redrive::ledger::Intent>("intent")
+            .pop()
+        else {
+            return 0;
+        };
+        let outcome = self
+            .kafka
+            .entries::<redrive::ledger::Outcome>("outcome")
+            .pop();
+        if outcome.is_some_and(|outcome| outcome.at > intent.at) {
+            return 0;
+        }
+        intent.value.dlq_offsets.count() as usize
+    }
+
+    /// Counts the messages of the open intent, and the failures that may not be committed.
     pub fn note_in_flight(&mut self) {
-        let logs = &self.kafka.topics[SOURCE].partitions;
-        let sending = logs
-            .iter()
-            .flat_map(|log| log.records_from(log.end_for(true)))
-            .count();
+        let sending = self.messages_in_flight();
         let consumer = &self.workload.consumer;
         let since = now() - consumer.framework().map_or(0, Framework::commit_interval);
         let uncommitted = consumer
