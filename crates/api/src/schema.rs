@@ -33,6 +33,13 @@ macro_rules! schemas {
 }
 
 schemas! {
+    /// The type of a preview problem that a user may override.
+    AllowedProblem = {
+        "type": "string",
+        "maxLength": 64,
+        "enum": Vec::from_iter(crate::ProblemKind::allowable().map(crate::ProblemKind::name)),
+    };
+
     /// A point in time, as `metav1.Time`.
     DateTime = {"type": "string", "format": "date-time"};
 

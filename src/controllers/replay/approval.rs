@@ -102,13 +102,17 @@ pub fn judge(object: &DLQReplay, preview: &Preview) -> ApprovalDecision {
 /// The token covers the messages, the target and the edit.
 fn id(object: &DLQReplay, preview: &Preview) -> String {
     let spec = &object.spec;
-    let overrides = json!([
+    let mut overrides = json!([
         spec.allow_other_readers,
         spec.trust_sources,
         spec.allow_inexact_copies,
         spec.allow_uncommitted,
         spec.on_unsendable
     ]);
+    // An empty list is left out, so that the IDs of stored approvals stay valid.
+    if !spec.allow.is_empty() {
+        overrides = json!([overrides, spec.allow]);
+    }
     token::digest(&json!([
         object.uid(),
         spec.action,

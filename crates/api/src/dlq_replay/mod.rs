@@ -105,6 +105,10 @@ use serde::{Deserialize, Serialize};
     .message("allowOtherReaders cannot change once action is Replay or Dismiss; create a new DLQReplay")
     .field_path(".allowOtherReaders")
     .reason(Reason::FieldValueForbidden))]
+#[x_kube(validation = Rule::new("oldSelf.action == 'Preview' || (has(self.allow) == has(oldSelf.allow) && (!has(self.allow) || self.allow == oldSelf.allow))")
+    .message("allow cannot change once action is Replay or Dismiss; create a new DLQReplay")
+    .field_path(".allow")
+    .reason(Reason::FieldValueForbidden))]
 #[x_kube(validation = Rule::new("oldSelf.action == 'Preview' || self.onUnsendable == oldSelf.onUnsendable")
     .message("onUnsendable cannot change once action is Replay or Dismiss; create a new DLQReplay")
     .field_path(".onUnsendable")
@@ -177,6 +181,16 @@ pub struct DLQReplaySpec {
     #[serde(skip_serializing_if = "Option::is_none")]
     pub edit: Option<Edit>,
 
+    /// Types of preview problems that you have checked and accept. Each then only warns, and its
+    /// messages are sent. Can change while action is Preview.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    #[schemars(
+        with = "Vec<schema::AllowedProblem>",
+        length(min = 1, max = 32),
+        extend("x-kubernetes-list-type" = "set")
+    )]
+    pub allow: Vec<String>,
+
     /// Other groups that are allowed to receive the replayed messages. Any other group that reads a
     /// target topic blocks the replay. A trailing * matches a prefix, as in cache-*; write \* for a
     /// literal one. Can change while action is Preview.
@@ -227,7 +241,7 @@ pub struct DLQReplaySpec {
     #[schemars(range(min = 1, max = 1000000))]
     pub messages_per_second: i32,
 
-    /// What to do if a message cannot be sent. Fail blocks the replay, or stops it at that message.
+    /// What to do if a message cannot be sent safely. Fail blocks the replay, or stops it at that message.
     /// Skip leaves the message in the queue and sends the others. Can change while action is
     /// Preview.
     #[serde(default)]
@@ -287,6 +301,11 @@ impl DLQReplay {
 }
 
 impl DLQReplaySpec {
+    /// Whether the user has overridden the problem.
+    pub fn allows(&self, kind: ProblemKind) -> bool {
+        kind.is_allowable() && self.allow.iter().any(|name| name == kind.name())
+    }
+
     /// Returns a spec that previews every open dead letter, using the schema's defaults.
     pub fn preview_of(dlq: impl Into<DlqRef>) -> Self {
         Self {
@@ -298,6 +317,7 @@ impl DLQReplaySpec {
             selection: None,
             target: None,
             edit: None,
+            allow: Vec::new(),
             allow_other_readers: Vec::new(),
             trust_sources: Vec::new(),
             allow_inexact_copies: false,

@@ -49,12 +49,12 @@ pub struct Problem {
 
 impl Problem {
     /// Creates a problem with the name and severity of its kind, and no remedies yet. A preview
-    /// downgrades it to a warning if the affected messages are skipped.
+    /// downgrades it to a warning if it is allowed, or if the affected messages are skipped.
     pub fn of(kind: ProblemKind, messages: i64, message: impl Into<String>) -> Self {
         Self {
             type_: kind.name().into(),
             subtype: None,
-            blocking: kind.severity() == ProblemSeverity::Blocks,
+            blocking: kind.severity() != ProblemSeverity::Warns,
             messages,
             message: message.into(),
             cause: None,

@@ -53,6 +53,8 @@ pub struct Setting {
 )]
 #[serde(from = "String", into = "String")]
 pub enum SpecField {
+    #[strum(to_string = "allow")]
+    Allow,
     #[strum(to_string = "allowOtherReaders")]
     AllowOtherReaders,
     #[strum(to_string = "allowInexactCopies")]
@@ -118,6 +120,7 @@ impl SpecField {
     /// The plugin's flag without its dashes, which is also the dashboard's form parameter.
     pub fn flag(self) -> &'static str {
         match self {
+            Self::Allow => "allow",
             Self::AllowOtherReaders => "allow-reader",
             Self::AllowInexactCopies => "allow-inexact-copies",
             Self::AllowUncommitted => "allow-uncommitted",
@@ -158,7 +161,8 @@ impl SpecField {
     pub fn is_mutable(self) -> bool {
         matches!(
             self,
-            Self::AllowOtherReaders
+            Self::Allow
+                | Self::AllowOtherReaders
                 | Self::AllowInexactCopies
                 | Self::AllowUncommitted
                 | Self::OnUnsendable
@@ -169,7 +173,7 @@ impl SpecField {
     fn is_list(self) -> bool {
         matches!(
             self,
-            Self::AllowOtherReaders | Self::TrustSources | Self::SourceTopics
+            Self::Allow | Self::AllowOtherReaders | Self::TrustSources | Self::SourceTopics
         )
     }
 
@@ -225,6 +229,10 @@ impl Setting {
     /// Formats what the user has allowed for a replay as flags, each with a leading space.
     pub fn consent_flags(spec: &DLQReplaySpec) -> String {
         let consents = [
+            (
+                !spec.allow.is_empty(),
+                SpecField::Allow.to_all(spec.allow.clone()),
+            ),
             (
                 !spec.allow_other_readers.is_empty(),
                 SpecField::AllowOtherReaders.to_all(spec.allow_other_readers.clone()),

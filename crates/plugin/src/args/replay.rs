@@ -2,9 +2,10 @@
 
 use super::values::{distinct, rate, seconds, step_size, variant};
 use clap::Args;
+use clap::builder::PossibleValuesParser;
 use redrive_api::{
-    DLQReplaySpec, ErrorHeaders, KeyHash, OnUnsendable, Partitioning, RecordTime, Strategy, Target,
-    Tolerance,
+    DLQReplaySpec, ErrorHeaders, KeyHash, OnUnsendable, Partitioning, ProblemKind, RecordTime,
+    Strategy, Target, Tolerance,
 };
 use serde_json::{Value, json};
 
@@ -103,9 +104,12 @@ pub struct Overrides {
     /// Allow another group to receive the messages too; can be repeated
     #[arg(long, alias = "allow-other-readers", value_name = "GROUP")]
     pub allow_reader: Vec<String>,
-    /// Skip messages that cannot be sent, and send the others
+    /// Skip messages that cannot be sent safely, and send the others
     #[arg(long)]
     pub skip_unsendable: bool,
+    /// Go ahead despite this type of problem, which a blocked preview names; can be repeated
+    #[arg(long, value_name = "PROBLEM", value_delimiter = ',', value_parser = allowable_problems())]
+    pub allow: Vec<String>,
     /// If an original is gone, send the application's copy although it may differ or lack fields
     #[arg(long)]
     pub allow_inexact_copies: bool,
@@ -129,6 +133,7 @@ impl Overrides {
             .clone()
             .filter(|reason| !reason.trim().is_empty())
             .or(spec.reason.take());
+        extend_distinct(&mut spec.allow, &self.allow);
         extend_distinct(&mut spec.allow_other_readers, &self.allow_reader);
         extend_distinct(&mut spec.trust_sources, &self.trust_source);
         spec.allow_inexact_copies |= self.allow_inexact_copies;
@@ -153,6 +158,10 @@ impl Overrides {
             .map(|(field, value)| (field.clone(), value.clone()))
             .collect()
     }
+}
+
+fn allowable_problems() -> PossibleValuesParser {
+    PossibleValuesParser::new(ProblemKind::allowable().map(ProblemKind::name))
 }
 
 fn extend_distinct(list: &mut Vec<String>, more: &[String]) {

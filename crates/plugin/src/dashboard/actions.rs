@@ -150,7 +150,8 @@ fn clear_settings(spec: &mut DLQReplaySpec, form: &Params) -> Result<(), Failure
     target.group_id = group;
     let leaves_source = std::mem::replace(&mut target.to_source, to_source) && !to_source;
     if (to.is_none() && target.topic.take().is_some()) || leaves_source {
-        // These readers were allowed for the previous target topic only.
+        // These were allowed for the previous target topic only.
+        spec.allow.clear();
         spec.allow_other_readers.clear();
     }
     Ok(())
@@ -168,7 +169,8 @@ pub fn apply_remedy(spec: &mut DLQReplaySpec, form: &Params) -> Result<(), Failu
     let topic = given.to.map(|topic| topic.trim().to_owned());
     let to_source = topic.is_none() && (given.to_source || target.to_source);
     if (&topic, to_source) != (&target.topic, target.to_source) {
-        // The readers and the group belong to the previous target topic.
+        // What was allowed, and the group, belong to the previous target topic.
+        spec.allow.clear();
         spec.allow_other_readers.clear();
         target = Target {
             topic,

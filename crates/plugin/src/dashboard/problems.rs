@@ -212,6 +212,7 @@ mod tests {
     /// Returns a setting of the field, and the value that it gives the spec.
     fn example(field: SpecField) -> (Setting, serde_json::Value) {
         let value = match field {
+            SpecField::Allow => return (field.to("Tombstones"), json!(["Tombstones"])),
             SpecField::AllowOtherReaders | SpecField::TrustSources | SpecField::SourceTopics => {
                 return (field.to("a"), json!(["a"]));
             }

@@ -90,6 +90,7 @@ fn validate(session: &Session, args: &ReplayArgs) -> Result<(), Failure> {
         skip_unsendable,
         allow_inexact_copies,
         allow_uncommitted,
+        ref allow,
         ref trust_source,
         ..
     } = flags.overrides;
@@ -111,6 +112,7 @@ fn validate(session: &Session, args: &ReplayArgs) -> Result<(), Failure> {
             skip_unsendable
                 || allow_inexact_copies
                 || allow_uncommitted
+                || !allow.is_empty()
                 || !trust_source.is_empty(),
             "--fixed leaves out every message that needs your consent. To give it, remove --fixed.",
         ),

@@ -16,6 +16,10 @@ const MAX_NAMED_RANGES: usize = 5;
 /// empty.
 pub fn request(replay: &DLQReplay) -> Vec<(&'static str, String)> {
     let spec = &replay.spec;
+    let problems = spec
+        .allow
+        .iter()
+        .map(|problem| format!("the problem {problem} does not block"));
     let readers = spec
         .allow_other_readers
         .iter()
@@ -57,7 +61,7 @@ pub fn request(replay: &DLQReplay) -> Vec<(&'static str, String)> {
         ),
         (
             "Overrides",
-            Vec::from_iter(readers.chain(sources).chain(switches)).join("; "),
+            Vec::from_iter(problems.chain(readers).chain(sources).chain(switches)).join("; "),
         ),
     ]
 }

@@ -17,7 +17,10 @@ pub enum ProblemScope {
 pub enum ProblemSeverity {
     /// The replay does not start, unless it skips the affected messages.
     Blocks,
-    /// The user decides.
+    /// Like `Blocks`, but `spec.allow` overrides it. The kind's rule only warns where it has no
+    /// evidence of harm.
+    Guards,
+    /// The replay starts anyway.
     Warns,
 }
 
@@ -221,9 +224,9 @@ problems! {
         held: "<it|they> would be sent without <its|their> headers";
     OriginalNotFound: Messages, Warns, Holds;
     PositionsDiffer: Messages, Warns, Holds;
-    Tombstones: Messages, Warns, Holds,
+    Tombstones: Messages, Guards, Holds,
         remedies: [Exclude];
-    AbortedOriginal: Messages, Warns, Holds,
+    AbortedOriginal: Messages, Guards, Holds,
         held: "<its|their> transaction was aborted";
     NoLiveConsumers: Messages, Warns, Waits;
     KeyOrder: Messages, Warns, Waits;
@@ -320,6 +323,15 @@ impl ProblemKind {
     /// Returns the kind with this name, or `None` if only another version knows it.
     pub fn named(name: &str) -> Option<Self> {
         Self::ALL.iter().copied().find(|kind| kind.name() == name)
+    }
+
+    /// Returns the kinds that `spec.allow` may list.
+    pub fn allowable() -> impl Iterator<Item = Self> {
+        Self::ALL.iter().copied().filter(|kind| kind.is_allowable())
+    }
+
+    pub fn is_allowable(self) -> bool {
+        self.severity() == ProblemSeverity::Guards
     }
 
     pub fn name(self) -> &'static str {

@@ -50,7 +50,7 @@ fn stored_holds_name_kinds_that_still_hold() {
 #[test]
 fn automatic_replay_never_sends_what_blocks_a_user() {
     for kind in ProblemKind::ALL {
-        if kind.severity() == ProblemSeverity::Blocks {
+        if kind.severity() != ProblemSeverity::Warns {
             assert_ne!(
                 kind.automatic_handling(),
                 AutomaticHandling::Sends,

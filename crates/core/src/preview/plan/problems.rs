@@ -21,9 +21,8 @@ mod warnings;
 pub use rule::{Finding, RuleInput};
 pub use safety::ledger_unwritable_message;
 
-use crate::api::{
-    Action, OnUnsendable, Problem, ProblemKind, ProblemScope, ProblemSeverity, Remedy, SpecField,
-};
+use crate::api::text::pluralize;
+use crate::api::{Action, OnUnsendable, Problem, ProblemKind, ProblemScope, Remedy, SpecField};
 use crate::backlog::Holds;
 use crate::kafka::offset_set::PartitionSets;
 
@@ -136,8 +135,8 @@ pub fn find(input: &RuleInput<'_>) -> Evaluation {
     }
 }
 
-/// Applies the problems to a user's replay. `onUnsendable: Skip` turns those that block specific
-/// messages into warnings.
+/// Applies the problems to a user's replay. A problem only warns if `spec.allow` lists it, or if it
+/// blocks specific messages and `onUnsendable: Skip` leaves those out.
 fn evaluate(
     input: &RuleInput<'_>,
     of_messages: Vec<Finding>,
@@ -145,9 +144,14 @@ fn evaluate(
 ) -> Evaluation {
     let messages = input.observed.scan.messages;
     let spec = input.request.spec;
+    let apply_consent = |found: Finding| {
+        let is_allowed = spec.allows(found.kind);
+        found.only_warn_if(is_allowed)
+    };
     let (blockers, warnings): (Vec<_>, Vec<_>) = of_messages
         .into_iter()
-        .partition(|found| found.kind.severity() == ProblemSeverity::Blocks);
+        .map(apply_consent)
+        .partition(|found| found.problem.blocking);
     let always_skipped = always_skipped(input);
     let mut unsendable = always_skipped.clone();
     for found in &blockers {
@@ -164,22 +168,23 @@ fn evaluate(
         problems.push(if skips {
             found.as_skipped()
         } else if can_skip {
-            let description = format!("replay the {sendable} that can be sent");
+            let description = pluralize(sendable, &format!("send the other <message|{sendable}>"));
             let skip = Remedy::set(description, [SpecField::OnUnsendable.to("Skip")]);
-            found.problem.with_remedy(skip)
+            offer_override(found.with_remedy(skip))
         } else if sendable == 0 && spec.action != Action::Dismiss && is_payload_gone {
             found.problem.with_remedy(Remedy::manual(
                 "dismiss <it|them> instead, because no selected message can be sent",
             ))
         } else {
-            found.problem
+            offer_override(found)
         });
     }
     problems.extend(
         of_replay
             .into_iter()
+            .map(apply_consent)
             .chain(warnings)
-            .map(|found| found.problem),
+            .map(offer_override),
     );
     Evaluation {
         problems,
@@ -187,6 +192,19 @@ fn evaluate(
         sendable,
         holds: Holds::default(),
     }
+}
+
+/// Adds `spec.allow` as the last remedy of a problem that it would keep from blocking.
+fn offer_override(found: Finding) -> Problem {
+    if !found.problem.blocking || !found.kind.is_allowable() {
+        return found.problem;
+    }
+    let description = match found.kind.scope() {
+        ProblemScope::Messages => "send <it|them> anyway",
+        ProblemScope::Replay => "go ahead anyway",
+    };
+    let allow = SpecField::Allow.to(found.kind.name());
+    found.problem.with_remedy(Remedy::set(description, [allow]))
 }
 
 /// The dead letters that are skipped whatever `onUnsendable` says.

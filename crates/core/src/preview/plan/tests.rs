@@ -108,7 +108,7 @@ fn unsendable_messages_are_skipped_by_replay_but_not_dismissal() {
             &observed,
         );
         assert_eq!(planned.skipped, skipped, "{action}");
-        let offer = "to replay the 2 that can be sent, set spec.onUnsendable: Skip";
+        let offer = "to send the other 2, set spec.onUnsendable: Skip";
         assert_eq!(
             planned.preview.summary.contains(offer),
             is_offered,

@@ -1,11 +1,12 @@
 //! The input and output of the rules that find problems.
 
 use crate::api::text::pluralize;
-use crate::api::{PreviewTarget, Problem, ProblemKind, Remedy, SpecField};
+use crate::api::{PreviewTarget, Problem, ProblemKind, Remedy, Selection, SpecField};
 use crate::engine::canary::Policy;
 use crate::kafka::offset_set::PartitionSets;
 use crate::preview::observe::PreviewObservation;
 use crate::preview::plan::input::PreviewRequest;
+use crate::queue::routing::Routing;
 use crate::scan::select::exclusion;
 use crate::signed;
 
@@ -15,6 +16,27 @@ pub struct RuleInput<'a> {
     pub targets: &'a [PreviewTarget],
     pub policy: Policy,
     pub settling_group: Option<&'a str>,
+}
+
+impl RuleInput<'_> {
+    /// Whether the messages go to a scratch topic: one that the user has named, that is not their
+    /// source, and that the queue's group does not read.
+    pub fn is_scratch_copy(&self) -> bool {
+        let Routing::Topic(target) = self.request.routing else {
+            return false;
+        };
+        let group = self.request.group;
+        let is_read = self.settling_group == Some(group)
+            || (self.observed.readers.iter())
+                .any(|reader| reader.group == group && reader.topics.contains(target));
+        !is_read && !self.observed.is_source(target)
+    }
+
+    /// Whether the user has asked for messages that may have been processed already.
+    pub fn accepts_duplicates(&self) -> bool {
+        let selection = self.request.spec.selection.as_ref();
+        selection.is_some_and(Selection::may_resend)
+    }
 }
 
 /// A problem that a rule has found. It starts with the remedies of its kind, and the rule adds
@@ -63,6 +85,12 @@ impl Finding {
             problem: self.problem.with_remedy(remedy),
             ..self
         }
+    }
+
+    /// Keeps the finding from blocking a user's replay. An automatic one still goes by its kind.
+    pub fn only_warn_if(mut self, is_harmless: bool) -> Self {
+        self.problem.blocking &= !is_harmless;
+        self
     }
 
     /// Adds the remedy that excludes the dead letters from the selection.
