@@ -333,22 +333,23 @@ spec:
   {{- include "redrive.matchResources" . | nindent 2 }}
 {{- end }}
 {{- if not .Values.watchNamespaces }}
-{{- range $role := list "viewer" "previewer" "unmasker" "approver" "replayer" "editor" "admin" }}
+{{- /* A DLQReplay's filters and edit can quote keys and secrets, so Kubernetes' role view gets only the queues. */}}
+{{- range $role := list "queue-viewer" "viewer" "previewer" "unmasker" "approver" "replayer" "editor" "admin" }}
 ---
 apiVersion: rbac.authorization.k8s.io/v1
 kind: ClusterRole
 metadata:
   name: {{ $name }}-{{ $role }}
   {{- $labels := dict }}
-  {{- with get (dict "viewer" "view" "admin" "admin") $role }}
+  {{- with get (dict "queue-viewer" "view" "admin" "admin") $role }}
   {{- $labels = dict (print "rbac.authorization.k8s.io/aggregate-to-" .) "true" }}
   {{- end }}
   {{- include "redrive.plainMetadataWith" (list $ $labels dict) | nindent 2 }}
 rules:
 - apiGroups: [redrive.dev]
-  resources: [sharegroupdlqs, consumergroupdlqs, dlqreplays]
+  resources: [sharegroupdlqs, consumergroupdlqs{{ if ne $role "queue-viewer" }}, dlqreplays{{ end }}]
   verbs: [get, list, watch]
-{{- if ne $role "viewer" }}
+{{- if not (has $role (list "queue-viewer" "viewer")) }}
 - apiGroups: [redrive.dev]
   resources: [dlqreplays]
   verbs: [create, update, patch, delete]

@@ -26,12 +26,12 @@ const NO_PRUNE_ANNOTATIONS: [(&str, &str); 3] = [
 /// All CustomResourceDefinitions.
 pub fn crds() -> Vec<CustomResourceDefinition> {
     let all = [
-        ShareGroupDLQ::crd(),
-        DLQReplay::crd(),
-        DLQQuery::crd(),
-        consumer_group_dlq::crd::definition(),
+        forbid_null(ShareGroupDLQ::crd()),
+        DLQReplay::reject_nulls(forbid_null(DLQReplay::crd())),
+        forbid_null(DLQQuery::crd()),
+        forbid_null(consumer_group_dlq::crd::definition()),
     ];
-    all.map(forbid_null).map(prevent_pruning).into()
+    all.map(prevent_pruning).into()
 }
 
 fn prevent_pruning(mut crd: CustomResourceDefinition) -> CustomResourceDefinition {
@@ -158,7 +158,8 @@ mod tests {
 
         // Server-side apply turns an emptied map of configs into null.
         let is_configs = field["x-kubernetes-preserve-unknown-fields"] == true;
-        if field.get("nullable").is_some() && !is_configs {
+        // A replay keeps nulls in order to reject them.
+        if field.get("nullable").is_some() && !is_configs && !path.starts_with("DLQReplay.spec.") {
             own.push(format!("{path}: nullable"));
         }
 

@@ -136,6 +136,11 @@ impl Format {
         Some(&self.0.as_ref()?.mapping)
     }
 
+    /// Identifies how the spec says to read a dead letter. Brokers' dead letters have no mapping.
+    pub fn mapping_digest(&self) -> Option<&str> {
+        Some(&self.0.as_ref()?.digest)
+    }
+
     /// Returns the marks of a source record, to compare with [`DeadLetter::marks`].
     pub fn marks(&self, original: &Record) -> Marks {
         self.0

@@ -43,7 +43,6 @@ use crate::preview::token;
 use crate::queue::Queue;
 use crate::queue::corrections::Corrections;
 use crate::time::{Millis, now};
-use crate::verify::positions;
 use serde_json::json;
 
 /// What the replays of one operator process share.
@@ -81,8 +80,8 @@ pub async fn decide(
 ) -> Result<Decision, StartError> {
     let run = |job| Decision::Run(Box::new(job));
     if let Some(job) = unfinished_job(env, queue, object, referenced).await? {
-        if would_send_wrong_records(queue, object, &job).await {
-            return Err(StartError::WrongMapping);
+        if would_send_by_other_mapping(queue, object, &job) {
+            return Err(StartError::MappingChanged);
         }
         return Ok(run(job));
     }
@@ -100,10 +99,11 @@ pub async fn decide(
 
 /// A replay that another process has begun continues without a preview, but reads its dead letters
 /// with today's mapping.
-async fn would_send_wrong_records(queue: &Queue, object: &DLQReplay, job: &Job) -> bool {
+fn would_send_by_other_mapping(queue: &Queue, object: &DLQReplay, job: &Job) -> bool {
     let spec = &object.spec;
     let sends = spec.action == Action::Replay && !spec.cancel && !job.is_cancelled;
-    sends && spec.trust_sources.is_empty() && positions::is_mapping_wrong(queue).await
+    let recorded = job.start.mapping_digest.as_deref();
+    sends && recorded.is_some() && recorded != queue.format.mapping_digest()
 }
 
 /// Decides for a replay that has no entry in the ledger.
@@ -342,6 +342,7 @@ fn start_entry(
         dismisses: spec.action == Action::Dismiss,
         reopens: spec.reopen,
         dead_letter_topic: queue.dead_letter_topic.clone(),
+        mapping_digest: queue.format.mapping_digest().map(Into::into),
         destination: destination(spec),
         at: now(),
         ..Start::default()

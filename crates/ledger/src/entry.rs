@@ -79,6 +79,10 @@ pub struct Start {
     /// The dead-letter topic's name. Empty in entries from older versions.
     #[serde(default, skip_serializing_if = "String::is_empty")]
     pub dead_letter_topic: String,
+    /// Identifies the mapping by which an application's dead letters were selected. Entries from
+    /// older versions have none.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub mapping_digest: Option<String>,
     /// Offsets in the dead-letter topic.
     pub selected: PartitionSets,
     /// Selected dead letters that can't be sent.

@@ -33,8 +33,8 @@ use super::{CONTROLLER, Guarded};
 use crate::api::outcome::Reason;
 use crate::api::replay_status;
 use crate::api::{
-    Action as ReplayAction, DLQReplay, DLQReplaySpec, DLQReplayStatus, DlqRef, QueueKind,
-    QueueResource, conditions,
+    Action as ReplayAction, DLQReplay, DLQReplayStatus, DlqRef, QueueKind, QueueResource, clip,
+    conditions,
 };
 use crate::controllers::context::Context;
 use crate::controllers::error::ReconcileError;
@@ -334,7 +334,7 @@ impl ReplayController {
         if is_finished {
             return self.reconcile_finished(object, dlq).await;
         }
-        if let Some(message) = self.validate(&object.spec) {
+        if let Some(message) = self.validate(object) {
             return self.finish(object, Reason::Blocked, &message).await;
         }
         if object.spec.cancel && !has_started(object) {
@@ -412,7 +412,17 @@ impl ReplayController {
     }
 
     /// Returns an error message if the spec can never be run, whatever the state of Kafka.
-    fn validate(&self, spec: &DLQReplaySpec) -> Option<String> {
+    fn validate(&self, object: &DLQReplay) -> Option<String> {
+        let spec = &object.spec;
+        if !has_started(object)
+            && let Some(field) = object.dropped_nulls().first()
+        {
+            return Some(format!(
+                "{} is null in the applied manifest, as when a template leaves it empty, so \
+                 nothing is changed; create a new DLQReplay that gives it a value or leaves it out",
+                clip(field, 100)
+            ));
+        }
         if let Err(error) = Matcher::new(spec.selection.as_ref()) {
             return Some(error.to_string());
         }

@@ -3,6 +3,7 @@
 mod edit;
 mod filter_report;
 mod next_steps;
+mod nulls;
 mod operation;
 mod pace;
 mod preview;
@@ -89,6 +90,10 @@ use serde::{Deserialize, Serialize};
     .message("action cannot change once it is Replay or Dismiss; set cancel: true to stop a replay")
     .field_path(".action")
     .reason(Reason::FieldValueForbidden))]
+#[x_kube(validation = Rule::new("oldSelf.action != 'Preview' || self.action == 'Preview' || has(self.previewToken)")
+    .message("starting a preview requires its token; copy status.preview.token")
+    .field_path(".previewToken")
+    .reason(Reason::FieldValueRequired))]
 #[x_kube(validation = Rule::new("!oldSelf.cancel || self.action == oldSelf.action")
     .message("action cannot change after cancel; create a new DLQReplay for the remaining messages")
     .field_path(".action")
@@ -142,7 +147,7 @@ pub struct DLQReplaySpec {
 
     /// Preview reports what a replay would do and changes nothing. Replay sends the messages.
     /// Dismiss marks them as handled without sending them. Can change once, from Preview to Replay
-    /// or Dismiss.
+    /// or Dismiss, which requires previewToken.
     #[serde(default)]
     pub action: Action,
 

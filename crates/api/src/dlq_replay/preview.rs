@@ -35,6 +35,11 @@ pub struct Preview {
     #[schemars(with = "Option<schema::DateTime>")]
     pub ledger_as_of: Option<Time>,
 
+    /// A digest of the ConsumerGroupDLQ's format and custom mapping, which the token covers.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    #[schemars(length(max = 64))]
+    pub mapping_digest: Option<String>,
+
     /// The offsets of the dead-letter topic that were scanned.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     #[schemars(

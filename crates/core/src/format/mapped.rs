@@ -9,8 +9,8 @@ use super::likeness::Likeness;
 use super::{Exception, NAMES_OWN_TOPIC, ParseDeadLetterError, check_offset};
 use crate::api::text::is_topic_name;
 use crate::api::{
-    ConsumerGroupDLQSpec, CopyFidelity, DeadLetterFormat, HeaderMapping, NumberEncoding,
-    NumberHeader, Pick, ReplayTopic, TopicHeader,
+    CommitOrder, ConsumerGroupDLQSpec, CopyFidelity, DeadLetterFormat, HeaderMapping,
+    NumberEncoding, NumberHeader, Pick, ReplayTopic, TopicHeader,
 };
 use crate::format::is_internal_topic;
 use crate::kafka::Coordinates;
@@ -19,6 +19,8 @@ use crate::ledger::dead_letter::{Cause, DeadLetter, Marks, Source, Suspicion};
 use crate::message::Answer;
 use crate::message::resolve::text_key;
 use crate::time::Millis;
+use serde_json::json;
+use sha2::{Digest, Sha256};
 use std::collections::BTreeSet;
 
 /// Limits the name of another owner, which a warning quotes.
@@ -57,6 +59,7 @@ struct TimestampHeaders {
 pub struct MappedFormat {
     pub name: DeadLetterFormat,
     pub mapping: HeaderMapping,
+    pub digest: String,
     /// The dead-letter topic.
     pub topic: String,
     /// Whether the queue has masks.
@@ -111,6 +114,7 @@ impl MappedFormat {
         }
         Self {
             name: spec.format,
+            digest: digest(spec),
             topic: spec.topic.name.clone(),
             is_masked: spec
                 .payload
@@ -467,6 +471,16 @@ impl MappedFormat {
         }
         Ok(name)
     }
+}
+
+/// Tokens and the ledger store this. A preset counts by its name, so that a release can refine it
+/// without stopping a replay, and the commit order is left out because it changes no record.
+fn digest(spec: &ConsumerGroupDLQSpec) -> String {
+    let custom = spec.custom.as_deref().map(|custom| HeaderMapping {
+        commit: CommitOrder::default(),
+        ..custom.clone()
+    });
+    hex::encode(&Sha256::digest(json!([spec.format, custom]).to_string())[..8])
 }
 
 fn error_headers(mapping: &HeaderMapping) -> impl Iterator<Item = &String> {

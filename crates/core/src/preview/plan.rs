@@ -91,6 +91,7 @@ pub fn plan(
         evaluation_time: Time(request.now),
         quotes: None,
         ledger_as_of: includes_ledger.then_some(Time(request.now)),
+        mapping_digest: mapping_digest(request, observed).map(Into::into),
         bounds: observed.bounds.iter().map(bounds).collect(),
         left_out: None,
         selected_offsets: Vec::new(),
@@ -244,7 +245,19 @@ fn token(
             .replay_topic()
             .map(|replay_topic| replay_topic.name.as_str()),
         originals: observed.scan.originals.clone(),
+        mapping_digest: mapping_digest(request, observed),
     })
+}
+
+/// A preview from before tokens covered the mapping has no digest, and keeps its token.
+fn mapping_digest<'a>(
+    request: &PreviewRequest<'_>,
+    observed: &'a PreviewObservation,
+) -> Option<&'a str> {
+    match request.earlier {
+        Some(earlier) if earlier.mapping_digest.is_none() => None,
+        _ => observed.format.mapping_digest(),
+    }
 }
 
 fn last_failure_time(observed: &PreviewObservation) -> Option<Time> {

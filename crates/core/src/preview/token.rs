@@ -12,8 +12,8 @@ use serde::Serialize;
 use sha2::{Digest, Sha256};
 use std::collections::BTreeMap;
 
-/// A change to the hashing needs a new prefix, so that an old token is not mistaken for a changed
-/// selection.
+/// Stored tokens must still verify, so a new input is hashed only for the previews that record it.
+/// Any other change to the hashing needs a new prefix.
 const VERSION_PREFIX: &str = "pv1-";
 /// Long enough that two previews never share a token, and short enough to paste.
 const HASH_BYTES: usize = 16;
@@ -46,6 +46,9 @@ pub struct TokenInput<'a> {
     pub replay_topic: Option<&'a str>,
     #[serde(skip_serializing_if = "FoundOriginals::is_empty")]
     pub originals: FoundOriginals,
+    /// The mapping decides which bytes a dead letter stands for.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub mapping_digest: Option<&'a str>,
 }
 
 /// Returns `pv1-` followed by 32 hexadecimal digits.
@@ -77,6 +80,7 @@ mod tests {
         offsets: PartitionSets,
         replayed: BTreeMap<String, PartitionSets>,
         replay_topic: Option<&'static str>,
+        mapping_digest: Option<&'static str>,
     }
 
     fn case() -> Case {
@@ -93,6 +97,7 @@ mod tests {
             offsets: PartitionSets::from([(0, (0..40).collect())]),
             replayed: BTreeMap::new(),
             replay_topic: None,
+            mapping_digest: None,
         }
     }
 
@@ -111,6 +116,7 @@ mod tests {
             edit: None,
             replay_topic: case.replay_topic,
             originals: FoundOriginals::default(),
+            mapping_digest: case.mapping_digest,
         };
         token(&input).expect("plain data serializes")
     }
@@ -126,7 +132,8 @@ mod tests {
     #[test]
     fn every_input_changes_the_token() {
         type CaseChange = fn(&mut Case);
-        let changes: [(&str, CaseChange); 8] = [
+        let changes: [(&str, CaseChange); 9] = [
+            ("mapping", |c| c.mapping_digest = Some("0f")),
             ("group", |c| c.group = "payments"),
             ("ledger", |c| c.ledger = Some(TopicId::from_u128(9))),
             ("source topic recreated", |c| {

@@ -27,10 +27,10 @@ pub enum StartError {
     )]
     ClusterChanged { original: String, current: String },
     #[error(
-        "the queue's mapping does not fit the records that failed, so this replay sends no \
-         more. Correct the field that the queue's condition Verified names, or cancel the replay"
+        "spec.format or spec.custom of the queue has changed since this replay began, so it could \
+         send other records than were previewed. Cancel it and replay the rest, or undo the change"
     )]
-    WrongMapping,
+    MappingChanged,
     #[error(
         "DLQReplay {replay} has not recorded yet what it last sent to {topic}, and a failure of \
          those records would look like a new message. This waits for at most five minutes"
@@ -91,7 +91,7 @@ impl StartError {
             | Self::ClusterNotReady(_)
             | Self::ClusterChanged { .. }
             | Self::Unrecorded { .. }
-            | Self::WrongMapping => false,
+            | Self::MappingChanged => false,
         }
     }
 }

@@ -94,6 +94,11 @@ pub fn explain_change(before: &Preview, after: &Preview, observed: &PreviewObser
                 would go elsewhere. Nothing is sent"
             .into();
     }
+    if before.mapping_digest != after.mapping_digest {
+        return "spec.format or spec.custom of the queue has changed since the preview, so the dead \
+                letters may stand for other records. Nothing is sent"
+            .into();
+    }
     let taken_at = before.taken_at.0.as_millisecond();
     // `takenAt` is truncated to seconds, so a replay within that second may have come before the
     // preview.

@@ -79,16 +79,6 @@ pub async fn refresh(queue: &Queue, unexpected: &PartitionSets) -> Result<Box<Qu
     Ok(Box::new(queue.clone().with_latest_samples()))
 }
 
-/// Whether the samples show that the mapping would send the wrong records. Samples that cannot be
-/// read show nothing.
-pub async fn is_mapping_wrong(queue: &Queue) -> bool {
-    if let Err(error) = Box::pin(refresh(queue, &PartitionSets::new())).await {
-        tracing::warn!(queue.group, %error, "cannot compare dead letters with their originals");
-    }
-    let last = queue.services().positions.last(queue);
-    last.is_some_and(|check| check.report.likeness.is_mapping_wrong)
-}
-
 /// Returns the last check, after making a new one if that is due. From then on, it applies to every
 /// [`Queue::with_latest_samples`].
 pub async fn check(request: CheckRequest<'_>) -> Result<Arc<PositionCheck>, ScanError> {

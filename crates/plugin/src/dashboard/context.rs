@@ -236,11 +236,12 @@ impl RequestContext {
 }
 
 async fn list(cluster: Cluster, scope: Scope) -> Result<VisibleObjects, Failure> {
+    let replays = async { unless_forbidden(cluster.replays(scope).await) };
     let (QueueList { queues, forbidden }, replays) =
-        tokio::try_join!(cluster.queue_list(scope), cluster.replays(scope))?;
+        tokio::try_join!(cluster.queue_list(scope), replays)?;
     Ok(VisibleObjects {
         queues,
-        replays,
+        replays: replays.unwrap_or_default(),
         forbidden,
         namespaces: (scope == Scope::Namespace).then(|| vec![cluster.namespace]),
     })

@@ -2,7 +2,7 @@
 //! stop.
 
 use super::causes::{self, Answer};
-use super::previewing::{await_preview, discard};
+use super::previewing::{await_preview, discard, forget_fixed_blocks};
 use super::{Exit, Session, diffs, filter_notes, follow, going_on, preview, sample};
 use crate::api::{Cluster, status};
 use crate::args::{Overrides, ScriptFlags};
@@ -137,10 +137,8 @@ impl<'a> Launch<'a> {
         let Session {
             cluster, printer, ..
         } = self.session;
-        // The problems of an older preview may be fixed by now, and the operator checks again
-        // before it sends.
         let is_older = status::is_previewed(&object);
-        let stop_if_blocked = !is_older && self.operation == Operation::Replay;
+        let stop_if_blocked = self.operation == Operation::Replay;
         let mut ready = await_preview(cluster, object).await?;
         let proposal = if ready.spec.canary.max_returned.is_zero() {
             None
@@ -160,6 +158,9 @@ impl<'a> Launch<'a> {
             && let Some(preview) = &mut status.preview
         {
             problems::forget_momentary(preview);
+            if stop_if_blocked {
+                Box::pin(forget_fixed_blocks(cluster, &ready.spec, preview)).await?;
+            }
         }
 
         if self.owns_preview {
@@ -211,12 +212,6 @@ impl<'a> Launch<'a> {
             }
             (None, None) => self.describe(&ready).await?,
         };
-        if self.operation == Operation::Replay && status::is_blocked(shown) {
-            page.text(
-                "The operator checks again at the start. If the replay is still blocked, nothing \
-                 is sent.",
-            );
-        }
         if self.operation == Operation::Replay {
             warn_about_delay(cluster, &ready).await?;
         }

@@ -5,7 +5,7 @@ use crate::failure::{Failure, FailureKind, sentence};
 use crate::signals::Interrupt;
 use crate::terminal::{LiveView, Page, Stream};
 use redrive_api::outcome::Reason;
-use redrive_api::{DLQReplay, DlqRef};
+use redrive_api::{DLQReplay, DLQReplaySpec, DlqRef, Preview, Problem};
 use std::time::{Duration, Instant};
 
 /// How often to check that the operator is alive while waiting for a preview.
@@ -32,6 +32,32 @@ pub async fn await_preview(cluster: &Cluster, object: DLQReplay) -> Result<DLQRe
         failure = until_operator_timeout(cluster, &queue) => Err(failure),
     };
     live.clear().and(ready)
+}
+
+/// Drops the blocking problems of an `older` preview that a new one no longer has. Starting it to
+/// find out would end it for good, and refreshing it could change its token.
+pub async fn forget_fixed_blocks(
+    cluster: &Cluster,
+    spec: &DLQReplaySpec,
+    older: &mut Preview,
+) -> Result<(), Failure> {
+    if !status::is_blocked(older) {
+        return Ok(());
+    }
+    let created = cluster.create_preview(spec.clone()).await?;
+    let ready = await_preview(cluster, created.clone()).await;
+    discard(cluster, &created).await?;
+
+    if let Some(current) = status::preview(&ready?) {
+        let still_blocks = |old: &Problem| {
+            let mut problems = current.problems.iter();
+            problems.any(|new| new.blocking && new.name() == old.name())
+        };
+        older
+            .problems
+            .retain(|old| !old.blocking || still_blocks(old));
+    }
+    Ok(())
 }
 
 async fn poll_preview(

@@ -2,7 +2,7 @@
 
 use super::{Exit, Session, or_dash, stale};
 use crate::api::{Cluster, Liveness, QueueList, QueueView, Scope, object_json, sanitize, status};
-use crate::failure::Failure;
+use crate::failure::{Failure, unless_forbidden};
 use crate::terminal::{Column::*, Page, Table, Tone};
 use crate::views::{
     Words,
@@ -45,16 +45,19 @@ struct MainFinding {
     has_fixed_cause: bool,
 }
 
+pub const REPLAYS_LEFT_OUT: &str =
+    "Replays are left out. To see them, ask for the role redrive-viewer.";
+
 pub async fn list(session: &Session) -> Result<Exit, Failure> {
     let Session { cluster, scope, .. } = session;
     // If both requests fail, the error should be about the queues.
     let (queues, replays) = tokio::join!(session.queue_list(), cluster.replays(*scope));
-    let (QueueList { queues, forbidden }, replays) = (queues?, replays?);
+    let (QueueList { queues, forbidden }, replays) = (queues?, unless_forbidden(replays)?);
     if queues.is_empty() && *scope == Scope::Namespace {
         cluster.ensure_namespace_exists().await?;
     }
     let now = Timestamp::now();
-    let ranked = queue_list::rank(&queues, &replays, now);
+    let ranked = queue_list::rank(&queues, replays.as_deref().unwrap_or_default(), now);
     let (details, liveness) = tokio::join!(
         join_all(
             ranked
@@ -96,6 +99,9 @@ pub async fn list(session: &Session) -> Result<Exit, Failure> {
     // Roles from before the second kind lack it, and their users have nothing to miss.
     if forbidden == Some(QueueKind::ShareGroupDLQ) {
         page.text("You are not allowed to list ShareGroupDLQs here, so they are left out.");
+    }
+    if replays.is_none() {
+        page.text(REPLAYS_LEFT_OUT);
     }
     session.printer.print(
         &page,

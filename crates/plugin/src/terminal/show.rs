@@ -1,10 +1,11 @@
 //! The `show` command: a queue's open messages by cause, what they have in common, and its replays.
 
+use super::queues::REPLAYS_LEFT_OUT;
 use super::{Exit, Session, hints, lost, or_dash, why};
 use crate::api::causes::in_stable_order;
 use crate::api::{Cluster, QueueId, QueueView, Scope, object_json, status};
 use crate::args::TypedName;
-use crate::failure::{Failure, FailureKind};
+use crate::failure::{Failure, FailureKind, unless_forbidden};
 use crate::terminal::{Column::*, LiveView, Page, Stream, Table, Tone};
 use crate::views::{
     activity::ActivityRow,
@@ -62,7 +63,7 @@ pub async fn show(session: &Session, typed: &TypedName) -> Result<Exit, Failure>
         None => explain(cluster, name).await.map(Some),
     };
     live.clear()?;
-    let all = all?;
+    let all = unless_forbidden(all)?;
 
     let now = Timestamp::now();
     let open = match &result {
@@ -93,7 +94,7 @@ pub async fn show(session: &Session, typed: &TypedName) -> Result<Exit, Failure>
         .as_ref()
         .is_ok_and(|(answer, _)| answer.states_unknown);
     let groups = result.map(|(answer, _)| answer.groups);
-    let replays = queue.replays(&all);
+    let replays = queue.replays(all.as_deref().unwrap_or_default());
 
     let mut page = headline(&queue, &summary, are_states_unknown, now);
     page.colored(
@@ -130,7 +131,9 @@ pub async fn show(session: &Session, typed: &TypedName) -> Result<Exit, Failure>
         page.text(format!("Could not compare the messages. {failure}"));
     }
 
-    if !replays.is_empty() {
+    if all.is_none() {
+        page.text(REPLAYS_LEFT_OUT);
+    } else if !replays.is_empty() {
         page.blank_line()
             .table(history(name, &replays, now, is_wide));
     }

@@ -172,10 +172,9 @@ pub fn start_instructions(object: &DLQReplay, preview: &Preview) -> String {
     )
 }
 
-/// A JSON Patch that starts the replay only if its own preview has `token`. In a merge patch, a
-/// missing space or an empty token would drop the token and start the replay anyway; here any such
-/// mistake fails the test. It is written as YAML because JSON needs inner quotes, which Windows
-/// shells strip.
+/// A JSON Patch that starts the replay only if its own preview has `token`. With a merge patch, a
+/// wrong token would end the replay. The patch is written as YAML because JSON needs inner quotes,
+/// which Windows shells strip.
 fn start_patch(token: &str, action: &str) -> String {
     let operations = [
         "{op: copy, from: /status/preview/token, path: /spec/previewToken}".to_owned(),

@@ -136,6 +136,26 @@ fn original_timestamp_is_read_only_if_it_belongs_to_the_position() {
 }
 
 #[test]
+fn digest_is_stable_and_follows_what_decides_the_bytes() {
+    let digest = |custom: Value| {
+        let format = format("billing", json!({"format": "Custom", "custom": custom}));
+        format.mapping_digest().expect("a digest").to_owned()
+    };
+    let plain = digest(json!({}));
+    assert_eq!(
+        plain, "5079d2cc8298e7b7",
+        "stored tokens and ledgers hold this"
+    );
+    assert_eq!(plain, digest(json!({"commit": "AfterDeadLetter"})));
+    assert_ne!(plain, digest(json!({"strip": ["tenant"]})));
+    assert_ne!(
+        named("Spring").mapping_digest(),
+        named("Streams").mapping_digest()
+    );
+    assert_eq!(Format::default().mapping_digest(), None);
+}
+
+#[test]
 fn custom_mapping_of_spring_headers_reads_and_strips_the_timestamp() {
     let custom = json!({
         "topic": {"header": "kafka_dlt-original-topic"},

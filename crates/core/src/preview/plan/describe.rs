@@ -1,5 +1,4 @@
-//! Describes the selection and target in words. The API server silently drops a field that a
-//! template left empty, so this text is how a user confirms what was understood.
+//! Describes the selection and target in words, so that a user can confirm what was understood.
 
 use super::input::PreviewRequest;
 use crate::api::text::counted;
