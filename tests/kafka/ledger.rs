@@ -11,6 +11,7 @@ use redrive::kafka::settings::Settings;
 use redrive::kafka::{TopicId, TopicPartition};
 use redrive::ledger::{
     Claim, Follower, History, Ledger, LedgerEntry, LedgerError, LedgerSpec, Move, Outcome, Start,
+    Unconfirmed,
 };
 use serde_json::json;
 use std::collections::{BTreeMap, BTreeSet};
@@ -120,6 +121,41 @@ fn outcome(uid: &str, step: u32) -> LedgerEntry {
         at: 5,
         ..Outcome::default()
     })
+}
+
+#[tokio::test]
+async fn verdicts_that_are_written_at_once_all_stand() {
+    let fixture = fixture(1).await;
+    let (ledger, dlq) = (fixture.ensure().await, TopicId::from_u128(7));
+    let entries = [start("a"), outcome("a", 0)];
+    write(fixture.producer(dlq).await, &ledger, dlq, &entries).await;
+
+    // The watch finds ten messages processed, and the verifier that the fifth was the wrong record.
+    let follower = &fixture.follower;
+    let record = |offset: i64, is_wrong: bool| {
+        follower.revise_unconfirmed(&ledger, dlq, "a", 9, move |mut entry: Unconfirmed| {
+            if is_wrong {
+                entry.wrong_record.insert(0, offset);
+            } else {
+                entry.processed.insert(0, offset);
+            }
+            Some(entry)
+        })
+    };
+    let revisions = [record(4, true)]
+        .into_iter()
+        .chain((0..10).map(|offset| record(offset, false)));
+    futures::future::try_join_all(revisions).await.unwrap();
+
+    let history = fixture.read(&ledger, dlq).await.unwrap();
+    let replay = history.replay("a").await.unwrap().unwrap();
+    let entry = replay.unconfirmed.as_ref().unwrap();
+    let wrong = PartitionSets::from_pairs([(0, 4)]);
+    let others = (0..10)
+        .filter(|offset| *offset != 4)
+        .map(|offset| (0, offset));
+    assert_eq!(entry.processed, PartitionSets::from_pairs(others));
+    assert_eq!([&entry.wrong_record, &entry.skipped], [&wrong; 2]);
 }
 
 #[tokio::test]

@@ -291,7 +291,10 @@ impl Run {
     ) -> Result<(), RunError> {
         let revised = self.account.revised_unconfirmed(&self.find_unconfirmed());
         if let Some(revised) = &revised {
-            entries.insert(0, revised.to_entry(&self.job.start.uid));
+            entries.insert(
+                0,
+                LedgerEntry::Unconfirmed(revised.to_entry(&self.job.start.uid)),
+            );
         }
         if !entries.is_empty() {
             self.record(entries).await?;

@@ -21,6 +21,7 @@ pub mod related;
 pub mod replayable;
 pub mod returns;
 pub mod routing;
+pub mod sampler;
 pub mod samples;
 pub mod scope;
 pub mod settlement;

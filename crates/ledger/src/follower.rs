@@ -19,6 +19,7 @@ mod retention;
 mod session;
 mod snapshot;
 mod turn;
+mod unconfirmed;
 
 pub use self::followed::LedgerUsage;
 pub use self::registry::FollowedLedgers;
@@ -32,7 +33,7 @@ use redrive_kafka::TopicId;
 use redrive_kafka::admin::Admin;
 use redrive_kafka::reader::ReadError;
 use redrive_kafka::settings::Settings;
-use std::collections::BTreeSet;
+use std::collections::{BTreeSet, HashMap};
 use std::sync::Arc;
 use std::time::Duration;
 use tokio::time::{Instant, sleep};
@@ -59,6 +60,8 @@ pub struct Follower {
     /// The ledger of the latest call, and the session with it.
     session: Mutex<Option<(Ledger, SharedSession)>>,
     served: ServedTopics,
+    /// A dead-letter topic's lock is held while one of its `unconfirmed` entries is revised.
+    revisions: Mutex<HashMap<TopicId, Arc<tokio::sync::Mutex<()>>>>,
 }
 
 impl Follower {

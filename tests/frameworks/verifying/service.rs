@@ -23,6 +23,8 @@ pub enum HeaderStyle {
     Spring,
     /// The position as text, the customer, and a `retry-count` of 2 below order 8 and 3 from there.
     Headers,
+    /// The position as text, and the group.
+    WithGroup,
     /// The position, with the topic as `kafka://topic/NAME`.
     Uri,
     /// The topic, but no position.
@@ -273,6 +275,12 @@ fn context(
                 order["customer"].as_str().expect("a customer").into(),
             ),
             error,
+        ],
+        HeaderStyle::WithGroup => vec![
+            ("source-topic", topic.into()),
+            ("source-partition", partition.to_string().into()),
+            ("source-offset", offset.to_string().into()),
+            ("consumer-group", deployment.group.clone().into()),
         ],
         HeaderStyle::Uri => vec![
             (

@@ -1,11 +1,13 @@
 //! Two services that write to one dead-letter topic, and the queues that `create` makes for them.
 
 use super::service::{Deployment, HeaderStyle, OrderService, all_but};
-use super::{replayed_keys, until_contradicted, until_held, until_verified, with_auto_replay};
+use super::{
+    custom_queue, replayed_keys, until_contradicted, until_held, until_verified, with_auto_replay,
+};
 use crate::frameworks::incident::fast_queue;
 use crate::frameworks::shapes::shorten_waits;
 use crate::plugin::user::{User, assert_contains};
-use crate::support::GroupScenario;
+use crate::support::{GroupScenario, base64};
 use serde_json::json;
 use std::ops::Range;
 
@@ -190,6 +192,41 @@ async fn constant_topic_holds_the_failures_of_a_second_service() {
     assert_eq!(replayed_keys(scenario).await, ["order-3", "order-7"]);
     assert_eq!(shop.first.processed(), Vec::from_iter(ORDERS));
     assert_eq!(shop.second.processed(), all_but(REFUNDS, &FAILED_REFUNDS));
+}
+
+#[tokio::test]
+async fn failures_of_a_group_that_is_gone_are_not_sent_as_ours() {
+    let name = "vf-gone-group";
+    let scenario = GroupScenario::start(name).await;
+    let service = OrderService::after(&scenario, HeaderStyle::WithGroup, 0..1, &FAILED).await;
+    // The other group's dead letters surround ours, so that the ends of the topic show none of ours.
+    let fail_in_other_group = async |orders: Range<usize>| {
+        let records = Vec::from_iter(orders.map(|id| {
+            let headers = json!([
+                ["source-topic", base64(name)],
+                ["source-partition", base64("0")],
+                ["source-offset", base64(&id.to_string())],
+                ["consumer-group", base64("long-gone")],
+            ]);
+            json!({"key": base64(&format!("order-{id}")), "partition": 0, "headers": headers})
+        }));
+        let request = json!({"topic": scenario.dead_letter_topic, "records": records});
+        scenario.base.clients.request("produce", request).await;
+    };
+    fail_in_other_group(0..1).await;
+    service.take(&scenario, 1..ORDERS.end).await;
+    fail_in_other_group(10..ORDERS.end).await;
+
+    let mut queue = with_auto_replay(custom_queue());
+    scenario.apply_queue(queue.clone()).await;
+    until_contradicted(&scenario, "OwnerMismatch", &["consumer-group"]).await;
+    service.until_processed(ORDERS).await;
+
+    queue["custom"]["owner"] = json!({"header": "consumer-group"});
+    scenario.apply_queue(queue).await;
+    scenario.until_open(0).await;
+    assert_eq!(replayed_keys(&scenario).await, ["order-3", "order-7"]);
+    assert_eq!(service.processed(), Vec::from_iter(ORDERS));
 }
 
 #[tokio::test]

@@ -88,7 +88,8 @@ impl Account {
         self.dismissed = history.dismissed();
         self.reopened = history.reopened();
         self.checkpointed = checkpointed_messages(history);
-        self.unconfirmed = UnconfirmedMessages::recorded(history);
+        self.unconfirmed =
+            UnconfirmedMessages::from_entry(history.unconfirmed.clone().unwrap_or_default());
         self.returned.add(&self.unconfirmed.taken_back);
         if let Some(settled) = recorded_settlement(history) {
             self.returned.add(&settled.returned);

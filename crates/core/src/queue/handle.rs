@@ -10,8 +10,8 @@ use crate::api::Kafka;
 use crate::kafka::TopicId;
 use crate::kafka::admin::Admin;
 use crate::kafka::settings::Settings;
-use crate::ledger::ReplayHistory;
 use crate::ledger::{History, Ledger, LedgerEntry, LedgerError, LedgerSnapshot, LedgerSpec};
+use crate::ledger::{ReplayHistory, Unconfirmed};
 use crate::memory::MemoryBudget;
 use crate::payload::schemas::{Payloads, SchemaStore};
 use crate::queue::related::TopicFinder;
@@ -73,6 +73,19 @@ impl QueueHandle {
     pub async fn append(&self, entry: LedgerEntry) -> Result<(), LedgerError> {
         self.ledger
             .append(&self.admin, self.dead_letter_topic_id, &entry, now())
+            .await
+    }
+
+    /// See [`Follower::revise_unconfirmed`](crate::ledger::Follower::revise_unconfirmed).
+    pub async fn revise_unconfirmed(
+        &self,
+        uid: &str,
+        revise: impl FnOnce(Unconfirmed) -> Option<Unconfirmed>,
+    ) -> Result<(), LedgerError> {
+        let ledgers = &self.connector.services.ledgers;
+        ledgers
+            .follower(&self.settings, &self.admin)
+            .revise_unconfirmed(&self.ledger, self.dead_letter_topic_id, uid, now(), revise)
             .await
     }
 

@@ -3,6 +3,7 @@
 
 use crate::cache::IdleCache;
 use crate::format::Format;
+use crate::format::infer::Place;
 use crate::format::likeness::Likeness;
 use crate::kafka::offset_set::PartitionSets;
 use crate::kafka::settings::Settings;
@@ -26,6 +27,10 @@ pub struct PositionReport {
     pub unreadable: Vec<Correction>,
     /// The samples that belong to other records, or to another service.
     pub refuted: PartitionSets,
+    /// For each label about the group, a sample that names the group there.
+    pub naming_group: PartitionSets,
+    /// The places that are named for a group, but in which no sample has a known one.
+    pub possible_labels: Vec<Place>,
 }
 
 /// What the samples have against a mapping. A *place* is a header's name or a field's path.

@@ -1,5 +1,6 @@
 //! Checks a few of a topic's oldest and newest records against the declared format.
 
+use super::sampler::{self, PER_END};
 use crate::api::{ConsumerGroupDLQ, ConsumerGroupDLQSpec, DeadLetterFormat};
 use crate::cache::IdleCache;
 use crate::format::{Format, REDRIVE_PREFIX};
@@ -7,18 +8,15 @@ use crate::kafka::admin::Topic;
 use crate::kafka::reader::{Fetcher, ReadError};
 use crate::kafka::record::Record;
 use crate::kafka::settings::Settings;
-use crate::kafka::{Coordinates, Span, TopicId};
+use crate::kafka::{Span, TopicId};
 use crate::message::Answer;
 use crate::time::Millis;
-use std::cmp::Reverse;
-use std::collections::BTreeSet;
 use std::sync::Arc;
 use tokio::sync::Semaphore;
 use tokio::time::{Duration, Instant};
 
-/// The partitions with the most records are sampled.
-const MAX_PARTITIONS: usize = 8;
-const RECORDS_PER_END: i64 = 4;
+/// With fewer samples, each new record is worth a check.
+const ENOUGH: usize = 8;
 /// Limits the reads on one connection, because each can hold a megabyte for every partition.
 const MAX_READS: usize = 8;
 /// A busy topic whose samples all have the format is checked only this often.
@@ -110,7 +108,7 @@ impl Cached {
         };
         let have_owners = failures.iter().all(|failure| failure.names_group);
         let is_alike = failures.is_empty() || failures.len() == formats.len();
-        formats.len() >= 2 * RECORDS_PER_END as usize
+        formats.len() >= ENOUGH
             && formats.iter().all(has_format)
             && self.read_at.elapsed()
                 < if have_owners && is_alike {
@@ -173,26 +171,16 @@ pub async fn read(
     spec: &ConsumerGroupDLQSpec,
     spans: &[Span],
 ) -> Result<Samples, ReadError> {
-    let mut spans = spans.to_vec();
-    spans.sort_by_key(|span| Reverse(span.until - span.from));
-    let mut wanted = BTreeSet::new();
-    for span in spans.iter().take(MAX_PARTITIONS) {
-        let all = span.from..span.until;
-        let ends =
-            (0..RECORDS_PER_END).flat_map(|index| [span.from + index, span.until - 1 - index]);
-        let offsets = ends.filter(|offset| all.contains(offset));
-        wanted.extend(
-            offsets.map(|offset| Coordinates::new(&spec.topic.name, span.partition, offset)),
-        );
-    }
     let formats = Formats::new(spec);
-    let mut fetched = Fetcher::new(settings)
-        .fetch_as(&wanted, |record, _| {
-            (formats.classify(&record), formats.failure(&record))
-        })
-        .await?;
+    let chosen = sampler::choose(spans, PER_END, PER_END);
+    let sampled = sampler::read(
+        Fetcher::new(settings),
+        &spec.topic.name,
+        &chosen,
+        |record, _| (formats.classify(&record), formats.failure(&record)),
+    );
     let mut samples = Samples::default();
-    for (format, failure) in wanted.iter().rev().filter_map(|at| fetched.take(at)) {
+    for (format, failure) in sampled.await?.into_iter().rev() {
         match format {
             FormatSample::Own | FormatSample::WithoutCoordinates => {
                 samples.failures.extend(failure);

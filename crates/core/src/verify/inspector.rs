@@ -11,14 +11,13 @@ use crate::kafka::settings::Settings;
 use crate::kafka::{Coordinates, Isolation, Span, TopicPartition};
 use crate::message::resolve::KeyDigest;
 use crate::originals::search::OriginalSearch;
+use crate::queue::sampler::{self, PER_END};
 use crate::queue::topics::TopicInfo;
 use bytes::BytesMut;
-use std::cmp::Reverse;
 use std::collections::{BTreeMap, BTreeSet};
 use tokio::time::{Duration, Instant, timeout_at};
 
 const MAX_SAMPLES: usize = 24;
-const MAX_PARTITIONS: usize = 6;
 /// Limits each search of a topic.
 const SEARCH_TIMEOUT: Duration = Duration::from_secs(3);
 
@@ -35,37 +34,21 @@ pub struct Inspector<'a> {
 type Topics = BTreeMap<String, TopicInfo>;
 
 impl Inspector<'_> {
-    /// The newest records show today's format, and are the likeliest to still have their originals.
-    /// The mapping applies to the oldest too, so those count if they look different.
+    /// Returns the newest records, and those of the oldest that look different.
     pub async fn sample(
         &self,
         topic: &str,
         spans: &[Span],
     ) -> Result<Vec<SampledRecord>, ScanError> {
-        let mut spans: Vec<_> = spans.iter().filter(|span| span.from < span.until).collect();
-        spans.sort_by_key(|span| Reverse(span.until - span.from));
-        spans.truncate(MAX_PARTITIONS);
-        let per_partition = (MAX_SAMPLES / spans.len().max(1)) as i64;
-        let (mut newest, mut oldest) = (Vec::new(), Vec::new());
-        for span in spans {
-            let at = |offset| Coordinates::new(topic, span.partition, offset);
-            let recent = span.from.max(span.until - per_partition);
-            newest.extend((recent..span.until).map(at));
-            oldest.extend((span.from..recent).take(per_partition as usize).map(at));
-        }
-        let mut fetched = Fetcher::read_committed(self.settings)
-            .fetch(&[&oldest[..], &newest].concat())
-            .await?;
-        let mut samples: Vec<_> = newest
-            .iter()
-            .filter_map(|at| fetched.take(at))
+        let fetcher = Fetcher::read_committed(self.settings);
+        let chosen = sampler::choose(spans, PER_END, PER_END);
+        let records = sampler::read(fetcher, topic, &chosen, Record::detached).await?;
+        let newest = sampler::choose(spans, 0, PER_END);
+        let (mut samples, oldest): (Vec<_>, Vec<_>) = records
+            .into_iter()
             .map(SampledRecord::new)
-            .collect();
-        for older in oldest
-            .iter()
-            .filter_map(|at| fetched.take(at))
-            .map(SampledRecord::new)
-        {
+            .partition(|it| newest.contains(it.record.partition, it.record.offset));
+        for older in oldest {
             if infer::has_other_shape(&older, &samples) {
                 samples.push(older);
             }

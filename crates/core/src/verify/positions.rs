@@ -10,29 +10,30 @@ mod sample;
 
 use self::records::ReportRequest;
 use self::sample::Sample;
-use super::inspector::Inspector;
+use super::inspector::{Inspector, search};
 use crate::api::{ConsumerGroupDLQSpec, DeadLetterFormat};
 use crate::error::ScanError;
 use crate::format::Format;
+use crate::format::infer::{Place, SampledRecord};
 use crate::kafka::offset_set::PartitionSets;
 use crate::kafka::reader::Fetcher;
 use crate::kafka::record::Record;
-use crate::kafka::{Coordinates, Span, TopicId, TopicPartition, task};
+use crate::kafka::{Span, TopicId, TopicPartition, task};
 use crate::ledger::dead_letter::DeadLetter;
 use crate::message::resolve::MAX_CLOCK_SKEW;
 use crate::queue::Queue;
 use crate::queue::positions::{MappingFault, PositionCheck, PositionReport};
+use crate::queue::sampler;
 use crate::queue::scope::Scope;
 use crate::queue::topics::{
     TopicInfo, dead_letter_log, find_dead_letter_topic, full_spans, look_up,
 };
-use std::cmp::Reverse;
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 use tokio::time::{Duration, Instant};
 
-const MAX_PARTITIONS: usize = 6;
-const NEWEST: usize = 12;
+/// Each sample costs reads of the source, so there are fewer than for the format.
+const NEWEST: i64 = 12;
 /// Limits the dead letters that are sampled because they were unexpected, and those that are
 /// sampled again because they were refuted.
 const MAX_CHOSEN: usize = 8;
@@ -98,9 +99,16 @@ pub async fn check(request: CheckRequest<'_>) -> Result<Arc<PositionCheck>, Scan
     let permits = checks.permits(&queue.settings);
     let _permit = permits.acquire().await;
     let previous = last.as_ref().map(|last| &last.report);
-    let read = choose(&request, previous);
+    let mut read = choose(&request, previous);
     // Comparing large copies that are not exact can take seconds.
-    let judging = Box::pin(sample_and_judge(queue, &read, previous));
+    let judging = Box::pin(async {
+        let report = sample_and_judge(queue, &read, previous).await?;
+        let Some(own) = find_naming_group(&request, &report, last.as_deref()).await? else {
+            return Ok(report);
+        };
+        read.insert(own.partition, own.offset);
+        sample_and_judge(queue, &read, previous).await
+    });
     let report = task::without_delaying_others(judging).await?;
     if previous.is_none_or(|previous| previous.faults != report.faults) && !report.faults.is_empty()
     {
@@ -129,26 +137,13 @@ fn is_due(last: &PositionCheck, request: &CheckRequest<'_>) -> bool {
     unexpected.into_iter().any(is_new) || (has_grown && (has_few || age >= request.max_age))
 }
 
-/// Returns the newest dead letters of the largest partitions, the oldest of each, and those that
-/// were unexpected or refuted.
+/// Adds the dead letters that were unexpected, and those that the last report depends on.
 fn choose(request: &CheckRequest<'_>, previous: Option<&PositionReport>) -> PartitionSets {
-    let mut spans: Vec<_> = request
-        .spans
-        .iter()
-        .filter(|span| span.from < span.until)
-        .collect();
-    spans.sort_by_key(|span| Reverse(span.until - span.from));
-    spans.truncate(MAX_PARTITIONS);
-    let newest = (NEWEST / spans.len().max(1)) as i64;
-
-    let mut chosen = PartitionSets::new();
-    for span in &spans {
-        let offsets = chosen.partition_mut(span.partition);
-        offsets.insert(span.from);
-        offsets.insert_range(span.from.max(span.until - newest)..=span.until - 1);
-    }
-    let refuted = previous.map(|report| &report.refuted);
-    for dead_letters in refuted.into_iter().chain([request.unexpected]) {
+    let mut chosen = sampler::choose(request.spans, 1, NEWEST);
+    let earlier = previous
+        .into_iter()
+        .flat_map(|it| [&it.refuted, &it.naming_group]);
+    for dead_letters in earlier.chain([request.unexpected]) {
         for (partition, offset) in first_within(dead_letters, request.spans) {
             chosen.insert(partition, offset);
         }
@@ -173,13 +168,55 @@ fn first_within(dead_letters: &PartitionSets, spans: &[Span]) -> Vec<(i32, i64)>
     first
 }
 
+/// The group's own dead letters may be anywhere between those of a group that Kafka does not list.
+/// Only the dead letters since the `last` check are searched.
+async fn find_naming_group(
+    request: &CheckRequest<'_>,
+    report: &PositionReport,
+    last: Option<&PositionCheck>,
+) -> Result<Option<Record>, ScanError> {
+    if report.possible_labels.is_empty() {
+        return Ok(None);
+    }
+    let mut spans = request.spans.to_vec();
+    if let Some(last) = last.filter(|last| last.report.possible_labels == report.possible_labels) {
+        for span in &mut spans {
+            let searched = last.spans.iter().find(|it| it.partition == span.partition);
+            span.from = span.from.max(searched.map_or(0, |it| it.until));
+        }
+    }
+    spans.retain(|span| span.from < span.until);
+
+    let queue = request.queue;
+    let names_group = |record: &Record| {
+        report.possible_labels.iter().any(|place| match place {
+            Place::Header(name) => record.headers.iter().any(|header| {
+                header.key == name.as_bytes() && header.value == Some(queue.group.as_bytes())
+            }),
+            Place::Path(_) => {
+                SampledRecord::new(record.clone()).text(place) == Some(queue.group.as_str())
+            }
+        })
+    };
+    let (mut found, _) = search(
+        &queue.settings,
+        &queue.dead_letter_topic,
+        &spans,
+        names_group,
+    )
+    .await?;
+    Ok(found.pop())
+}
+
 async fn sample_and_judge(
     queue: &Queue,
     chosen: &PartitionSets,
     previous: Option<&PositionReport>,
 ) -> Result<PositionReport, ScanError> {
     let format = queue.format.declared();
-    let records = read_dead_letters(queue, chosen).await?;
+    let fetcher = Fetcher::read_committed(&queue.settings);
+    let records =
+        sampler::read(fetcher, &queue.dead_letter_topic, chosen, Record::detached).await?;
     let is_unreadable = format.name() == Some(DeadLetterFormat::Custom)
         && !records.is_empty()
         && records.iter().all(|record| format.parse(record).is_err());
@@ -240,21 +277,6 @@ pub async fn contradict(
         _ => true,
     };
     Ok(report.faults.iter().any(is_serious))
-}
-
-async fn read_dead_letters(
-    queue: &Queue,
-    chosen: &PartitionSets,
-) -> Result<Vec<Record>, ScanError> {
-    let mut wanted = Vec::new();
-    for (&partition, offsets) in chosen {
-        let at = |offset| Coordinates::new(&queue.dead_letter_topic, partition, offset);
-        wanted.extend(offsets.iter().map(at));
-    }
-    let mut fetched = Fetcher::read_committed(&queue.settings)
-        .fetch(&wanted)
-        .await?;
-    Ok(wanted.iter().filter_map(|at| fetched.take(at)).collect())
 }
 
 fn predates_recreation(queue: &Queue, dead_letter: &DeadLetter) -> bool {

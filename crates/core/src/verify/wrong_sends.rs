@@ -12,14 +12,13 @@ use crate::kafka::reader::{Fetched, Fetcher};
 use crate::kafka::record::Record;
 use crate::kafka::{Coordinates, TopicId};
 use crate::ledger::dead_letter::DeadLetter;
-use crate::ledger::{Candidates, LedgerEntry, Move, StartedReplay};
+use crate::ledger::{Candidates, Move, StartedReplay, Unconfirmed};
 use crate::message::Answer;
 use crate::message::belonging::Match;
 use crate::message::original::PositionClaim;
 use crate::message::resolve::{Fingerprint, RecordInfo, fingerprint};
 use crate::queue::Queue;
 use crate::queue::topics::look_up;
-use crate::time::now;
 use std::collections::BTreeSet;
 
 const PER_FETCH: usize = 5000;
@@ -65,7 +64,13 @@ pub async fn reopen(
         }
         let wrong = find_in(queue, &replay, &dead_letters).await?;
         if !wrong.dead_letters.is_empty() {
-            handle.append(verdict(&replay, &wrong.dead_letters)).await?;
+            let add_wrong = |mut entry: Unconfirmed| {
+                entry.wrong_record.add(&wrong.dead_letters);
+                Some(entry)
+            };
+            handle
+                .revise_unconfirmed(&replay.start().uid, add_wrong)
+                .await?;
             found.push(wrong);
         }
     }
@@ -213,20 +218,4 @@ impl PastSend {
             Answer::Unknown => Match::of(&dead_letter.marks, &record.marks),
         }
     }
-}
-
-/// An operator that does not know `wrong_record` still finds the messages ambiguous.
-fn verdict(replay: &StartedReplay, wrong: &PartitionSets) -> LedgerEntry {
-    let mut entry = replay.unconfirmed.clone().unwrap_or_default();
-    entry.uid.clone_from(&replay.start().uid);
-    entry.at = now();
-    for listed in [
-        &mut entry.skipped,
-        &mut entry.ambiguous,
-        &mut entry.wrong_record,
-    ] {
-        listed.add(wrong);
-    }
-    entry.processed.subtract(wrong);
-    LedgerEntry::Unconfirmed(entry)
 }

@@ -55,6 +55,7 @@ impl FollowedLedgers {
             ledgers: self.clone(),
             session: Mutex::default(),
             served: Arc::default(),
+            revisions: Mutex::default(),
         }
     }
 

@@ -479,29 +479,21 @@ impl PostRunWatch {
         {
             return Ok(());
         }
-        // The entry replaces the previous one, which a former leader may have written after this
-        // watch began.
-        let queue = &self.job.queue;
-        let uid = &self.job.start.uid;
-        if let Some(replay) = queue.replay(uid).await? {
+        // The verifier or a former leader may have added to the entry since this watch began.
+        let (uid, leadership) = (&self.job.start.uid, &self.job.leadership);
+        let revise = |latest| {
             self.unconfirmed
-                .add(&UnconfirmedMessages::recorded(&replay));
-        }
-        let Some(revised) = self.account.revised_unconfirmed(&self.unconfirmed) else {
-            return Ok(());
+                .add(&UnconfirmedMessages::from_entry(latest));
+            let revised = self.account.revised_unconfirmed(&self.unconfirmed)?;
+            leadership.is_held().then(|| revised.to_entry(uid))
         };
-        if !self.job.leadership.is_held() {
+        self.job.queue.revise_unconfirmed(uid, revise).await?;
+        if !leadership.is_held() {
             return Err(PostRunError::LeaseLost);
         }
-        let record = revised
-            .to_entry(uid)
-            .append(&queue.ledger, queue.dead_letter_topic_id, now());
-        queue
-            .admin
-            .append(record)
-            .await
-            .map_err(PostRunError::AppendFailed)?;
-        self.account.unconfirmed = revised;
+        if let Some(revised) = self.account.revised_unconfirmed(&self.unconfirmed) {
+            self.account.unconfirmed = revised;
+        }
         Ok(())
     }
 

@@ -4,7 +4,7 @@
 use super::offsets::{Offsets, SettlementSample, SettlingKind, WatchedMessages};
 use super::returns::SentIndex;
 use crate::kafka::offset_set::PartitionSets;
-use crate::ledger::{LedgerEntry, ReplayHistory, Unconfirmed};
+use crate::ledger::Unconfirmed;
 use crate::time::now;
 
 /// The contents of one replay's `unconfirmed` entry, as offsets in the dead-letter topic.
@@ -27,10 +27,7 @@ pub struct UnconfirmedMessages {
 }
 
 impl UnconfirmedMessages {
-    pub fn recorded(history: &ReplayHistory) -> Self {
-        let Some(entry) = &history.unconfirmed else {
-            return Self::default();
-        };
+    pub fn from_entry(entry: Unconfirmed) -> Self {
         let Unconfirmed {
             expired,
             skipped,
@@ -40,7 +37,7 @@ impl UnconfirmedMessages {
             resolved,
             processed,
             ..
-        } = entry.clone();
+        } = entry;
         Self {
             expired,
             skipped,
@@ -114,7 +111,7 @@ impl UnconfirmedMessages {
         self.expired.count() + self.skipped.count() == 0
     }
 
-    pub fn to_entry(&self, uid: &str) -> LedgerEntry {
+    pub fn to_entry(&self, uid: &str) -> Unconfirmed {
         let Self {
             expired,
             skipped,
@@ -124,7 +121,7 @@ impl UnconfirmedMessages {
             resolved,
             processed,
         } = self.clone();
-        LedgerEntry::Unconfirmed(Unconfirmed {
+        Unconfirmed {
             uid: uid.into(),
             expired,
             skipped,
@@ -134,7 +131,7 @@ impl UnconfirmedMessages {
             resolved,
             processed,
             at: now(),
-        })
+        }
     }
 }
 

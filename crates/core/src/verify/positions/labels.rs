@@ -7,6 +7,7 @@ use crate::api::{FieldEncoding, HeaderMapping};
 use crate::format::Format;
 use crate::format::infer::Place;
 use crate::format::likeness::Label;
+use crate::kafka::offset_set::PartitionSets;
 use crate::message::Answer;
 use crate::queue::positions::MappingFault;
 use crate::queue::related::names::is_named_for_failures_of;
@@ -22,6 +23,8 @@ const MAX_TOPIC_NAMES: usize = 32;
 pub struct Stated {
     pub labels: Vec<Label>,
     pub faults: Vec<MappingFault>,
+    pub naming_group: PartitionSets,
+    pub possible_labels: Vec<Place>,
 }
 
 impl Stated {
@@ -159,21 +162,25 @@ impl Stated {
                     .iter()
                     .any(|retry| retry.group_id == name)
         };
-        let names_own = names.iter().any(|name| is_own(name));
         // A service named `billing` may have had a group of that name before `billing-v2`.
-        let is_other = |name: &str| {
+        let is_known_group = |name: &&str| {
             if place.says(GROUP) {
-                queue.groups.contains(name)
+                queue.groups.contains(*name)
             } else {
-                queue.other_readers.contains(name) && !queue.group.contains(name)
+                queue.other_readers.contains(*name) && !queue.group.contains(name)
             }
         };
-        let names_other = names.iter().any(|name| !is_own(name) && is_other(name));
-        // A place that also holds other text is not about consumer groups.
-        let is_about_groups = names.iter().all(|name| is_own(name) || is_other(name));
-        if !is_about_groups || (!names_own && !names_other) {
+        let own_sample = samples
+            .iter()
+            .find(|sample| sample.raw.text(place).is_some_and(is_own));
+        if let Some(sample) = own_sample {
+            sample.dead_letter.id().add_to(&mut self.naming_group);
+        } else if !names.iter().any(is_known_group) {
+            self.possible_labels.push(place.clone());
             return;
         }
+        // Kafka does not list a group that has expired or that ACLs hide, so any other name counts.
+        let names_other = names.iter().any(|name| !is_own(name));
         let mut own: BTreeSet<_> = names.into_iter().filter(|name| is_own(name)).collect();
         own.insert(queue.group);
         own.extend(
@@ -188,7 +195,7 @@ impl Stated {
             own,
         });
         let place = place.name().to_owned();
-        if !names_own {
+        if own_sample.is_none() {
             self.faults.push(MappingFault::OnlyOtherGroups(place));
         } else if names_other {
             self.faults.push(MappingFault::OtherGroup(place));
@@ -227,7 +234,8 @@ fn is_unlike_record(sample: &Sample) -> bool {
 }
 
 /// Whether the writer of the dead letters added it. A message's own header can name any topic or
-/// group, so without a record to show that, only a name such as `original-topic` counts.
+/// group. Without a record to show that, only a name such as `original-topic` counts, or one such
+/// as `consumer-group` that has the group's ID.
 fn is_context(mapping: &HeaderMapping, place: &Place, samples: &[Sample]) -> bool {
     match place {
         Place::Header(name) => {
@@ -235,8 +243,10 @@ fn is_context(mapping: &HeaderMapping, place: &Place, samples: &[Sample]) -> boo
                 .iter()
                 .filter_map(|it| it.original().or(it.named_record()));
             let records: Vec<_> = candidates.map(|it| &it.original.record).collect();
+            let has_group = |it: &Sample| it.raw.text(place) == Some(it.dead_letter.group.as_str());
+            let names_group = place.says(GROUP) && samples.iter().any(has_group);
             records.iter().all(|record| record.header(name).is_none())
-                && (!records.is_empty() || place.says(ORIGIN))
+                && (!records.is_empty() || place.says(ORIGIN) || names_group)
         }
         Place::Path(path) => mapping.envelope.as_ref().is_some_and(|envelope| {
             envelope.value.as_ref().is_none_or(|value| {

@@ -96,6 +96,8 @@ pub fn build(
         confirmed,
         faults,
         refuted: PartitionSets::from_pairs(ids),
+        naming_group: stated.naming_group,
+        possible_labels: stated.possible_labels,
     }
 }
 
