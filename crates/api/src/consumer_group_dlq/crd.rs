@@ -1,7 +1,7 @@
 //! Adapts the parts of the ConsumerGroupDLQ schema that come from types it shares with
 //! ShareGroupDLQ.
 
-use super::{CONSUMER_GROUP_FIRST_STEP, ConsumerGroupDLQ};
+use super::ConsumerGroupDLQ;
 use k8s_openapi::apiextensions_apiserver::pkg::apis::apiextensions::v1::{
     CustomResourceDefinition, JSON, JSONSchemaProps, ValidationRule,
 };
@@ -45,6 +45,10 @@ const DESCRIPTIONS: [(&str, &str); 6] = [
     ),
 ];
 
+/// A failing message blocks the live traffic of its partition, and automatic replay tolerates
+/// returns, so a run first tries a single one.
+const AUTOMATIC_FIRST_STEP: i32 = 1;
+
 pub(crate) fn definition() -> CustomResourceDefinition {
     let mut crd = ConsumerGroupDLQ::crd();
     let schemas = crd
@@ -73,10 +77,10 @@ fn adapt(schema: &mut JSONSchemaProps) {
     if let Some(JSON(canary)) =
         field(schema, "spec.autoReplay.canary").and_then(|canary| canary.default.as_mut())
     {
-        canary["initialStepSize"] = CONSUMER_GROUP_FIRST_STEP.into();
+        canary["initialStepSize"] = AUTOMATIC_FIRST_STEP.into();
     }
     if let Some(size) = field(schema, "spec.autoReplay.canary.initialStepSize") {
-        size.default = Some(JSON(CONSUMER_GROUP_FIRST_STEP.into()));
+        size.default = Some(JSON(AUTOMATIC_FIRST_STEP.into()));
     }
     for name in ["causes", "minDeliveries"] {
         if let Some(filter) = field(schema, &format!("spec.autoReplay.selection.{name}")) {

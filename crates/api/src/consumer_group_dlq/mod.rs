@@ -196,9 +196,6 @@ impl RetryTopic {
     }
 }
 
-/// A failing message blocks the live traffic of its partition, so a replay first tries a single
-/// one.
-pub const CONSUMER_GROUP_FIRST_STEP: i32 = 1;
 const DEFAULT_GRACE_SECONDS: i32 = 10;
 
 impl ConsumerGroupDLQSpec {
@@ -271,7 +268,6 @@ impl ConsumerGroupDLQSpec {
     pub fn canary(&self) -> Canary {
         let default = Canary::default();
         Canary {
-            initial_step_size: CONSUMER_GROUP_FIRST_STEP,
             step_timeout_seconds: default
                 .step_timeout_seconds
                 .max(2 * self.commit_interval() + 30),

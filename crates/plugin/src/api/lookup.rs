@@ -8,7 +8,7 @@ use crate::args::{TypedName, short_name};
 use crate::failure::{Failure, FailureKind, unless_forbidden};
 use kube::ResourceExt;
 use redrive_api::QueueKind::{self, ConsumerGroupDLQ, ShareGroupDLQ};
-use redrive_api::{CONSUMER_GROUP_FIRST_STEP, DLQReplay, DLQReplaySpec, DlqRef};
+use redrive_api::{DLQReplay, DLQReplaySpec, DlqRef};
 use std::collections::BTreeSet;
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 
@@ -140,15 +140,13 @@ impl Cluster {
 
     /// Returns the spec that previews every open message, in steps that suit the queue.
     pub async fn preview_spec(&self, queue: &DlqRef) -> Result<DLQReplaySpec, Failure> {
-        let mut spec = DLQReplaySpec::preview_of(queue.clone());
-        if queue.kind == ConsumerGroupDLQ {
-            match unless_forbidden(self.queue(queue).await)? {
-                Some(view) => return Ok(view.preview_spec()),
-                // The preview blocks a timeout that is too short for the format.
-                None => spec.canary.initial_step_size = CONSUMER_GROUP_FIRST_STEP,
-            }
+        if queue.kind == ConsumerGroupDLQ
+            && let Some(view) = unless_forbidden(self.queue(queue).await)?
+        {
+            return Ok(view.preview_spec());
         }
-        Ok(spec)
+        // The preview blocks a timeout that is too short for the format.
+        Ok(DLQReplaySpec::preview_of(queue.clone()))
     }
 
     /// See [`QueueView::delay_warning`]. A user who may not see the queue gets none.

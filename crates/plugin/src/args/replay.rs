@@ -61,7 +61,7 @@ pub struct StepFlags {
     /// canary (start with a small step) or all-at-once [default: canary]
     #[arg(long, value_name = "HOW", value_parser = variant::<Strategy>)]
     pub strategy: Option<Strategy>,
-    /// Messages in the first step [default: 10, or 1 for a consumer group]
+    /// Messages in the first step [default: 10]
     #[arg(long, alias = "initial-step-size", value_name = "N", value_parser = step_size)]
     pub first_step: Option<i32>,
     /// Maximum messages per step [default: 1000]
