@@ -365,6 +365,7 @@ impl World {
                 self.send(batch, tick);
             }
             CanaryAction::Finish(_) => self.end(),
+            CanaryAction::BeginPart => unreachable!("the model divides no step"),
             CanaryAction::Watch | CanaryAction::Pause | CanaryAction::Hold => {}
         }
     }

@@ -5,6 +5,9 @@
 //! tolerates or none settles, and otherwise doubles the step size up to a cap. `AllAtOnce` is the
 //! same machine with a single step that contains everything.
 //!
+//! The caller may divide a step into *parts*, such as 1, 2, 4 and 3 messages. Each part waits for
+//! the result of the one before, and has a deadline of its own.
+//!
 //! The caller passes an observation to `next`, performs the returned action, reports the result
 //! through a `record_*` method, and repeats.
 
@@ -19,6 +22,11 @@ use self::tolerance::Returns;
 use super::settle::offsets::{Settlement, UnsettledCause};
 use crate::api::{StepVerdict, Tolerance};
 use crate::time::Millis;
+
+/// A share group's first step is completed despite returns if it is no larger and no older than
+/// this.
+const MAX_COMPLETED_STEP: u64 = 10;
+const MAX_COMPLETION_TIME: Millis = 15_000;
 
 /// The canary settings, which are fixed for the whole replay.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -78,8 +86,8 @@ pub enum Phase {
     BetweenSteps,
     /// The step's messages are being sent.
     Sending,
-    /// The step is fully sent. `last_observation` is the time of the last poll, which is used to
-    /// extend the deadline by any time in which nothing could be judged.
+    /// The step, or a part of it, is sent. `last_observation` is the time of the last poll, which is
+    /// used to extend the deadline by any time in which nothing could be judged.
     Settling {
         deadline: Millis,
         last_observation: Millis,
@@ -150,6 +158,8 @@ pub enum CanaryAction {
         number: u32,
         size: u64,
     },
+    /// Every sent message has a result, so release the step's next part.
+    BeginPart,
     /// Send at most this many of the step's messages.
     Send {
         at_most: u64,
@@ -174,6 +184,8 @@ pub struct Canary {
     step: Option<Step>,
     sent: u64,
     left_out: u64,
+    /// How many messages of the step belong to later parts. `None` if the step is sent whole.
+    withheld: Option<u64>,
     /// A step that an earlier owner started without sending anything.
     unsent_step: Option<StartedStep>,
     /// The messages of the latest consecutive steps that returned entirely. Small steps count
@@ -196,6 +208,7 @@ impl Canary {
             step: None,
             sent: 0,
             left_out: 0,
+            withheld: None,
             unsent_step: None,
             returned_in_a_row: 0,
         }
@@ -268,6 +281,15 @@ impl Canary {
         self.selected.saturating_sub(self.sent + self.left_out)
     }
 
+    pub fn is_in_parts(&self) -> bool {
+        self.withheld.is_some()
+    }
+
+    /// How many messages of the step wait for the result of the current part.
+    pub fn withheld(&self) -> u64 {
+        self.withheld.unwrap_or(0)
+    }
+
     /// Decides the next action. The checks are in order of precedence.
     pub fn next(
         &mut self,
@@ -279,7 +301,9 @@ impl Canary {
             return CanaryAction::Finish(verdict.clone());
         }
         self.update_step(observation);
-        if self.returns(observation).exceed(self.policy.max_returned) {
+        if self.returns(observation).exceed(self.policy.max_returned)
+            && !self.is_completing_first_step(observation, request, now)
+        {
             return self.finish(ReplayVerdict::Returned, Some(StepVerdict::Returned));
         }
         if request.cancel {
@@ -315,7 +339,21 @@ impl Canary {
     pub fn record_step_started(&mut self, number: u32, size: u64, now: Millis) {
         self.step = Some(Step::begin(number, size, now));
         self.phase = Phase::Sending;
+        self.withheld = None;
         self.unsent_step = None;
+    }
+
+    /// Lets at most `size` more of the step's messages be sent before it waits for their results.
+    pub fn record_part_started(&mut self, size: u64) {
+        let Some(step) = &mut self.step else {
+            return;
+        };
+        let withheld = step.unsent_count().saturating_sub(size);
+        if withheld > 0 || self.withheld.is_some() {
+            self.withheld = Some(withheld);
+        }
+        step.deadline = None;
+        self.phase = Phase::Sending;
     }
 
     /// Counts a batch. `left_out` counts its messages that were unsendable or became
@@ -328,7 +366,8 @@ impl Canary {
         };
         step.sent += sent;
         step.left_out += left_out;
-        if step.unsent_count() == 0 {
+        if step.unsent_count() <= self.withheld.unwrap_or(0) {
+            self.withheld = self.withheld.map(|_| step.unsent_count());
             let deadline = now + self.policy.step_timeout;
             step.deadline = Some(deadline);
             self.phase = Phase::Settling {
@@ -371,7 +410,7 @@ impl Canary {
 
     fn returns(&self, observation: &Observation) -> Returns {
         let current = &observation.current;
-        let is_step_sent = matches!(self.phase, Phase::Settling { .. });
+        let is_step_sent = matches!(self.phase, Phase::Settling { .. }) && self.withheld() == 0;
         let has_step_failed = is_step_sent
             && current.settled + current.pending + current.expired + current.skipped == 0;
         let failed_step = if has_step_failed {
@@ -389,6 +428,30 @@ impl Canary {
             returned: observation.returned,
             failed_step,
         }
+    }
+
+    /// One return cannot tell a poison message from a broken consumer, so a small first step goes
+    /// on while its results come quickly. In a consumer group, each failure holds up live traffic.
+    fn is_completing_first_step(
+        &self,
+        observation: &Observation,
+        request: ControlRequest,
+        now: Millis,
+    ) -> bool {
+        let Some(step) = &self.step else {
+            return false;
+        };
+        let current = &observation.current;
+        let is_small_first_step = step.number == 1 && step.size <= MAX_COMPLETED_STEP;
+        let is_undisturbed = request == ControlRequest::default()
+            && observation.dlq_ready
+            && current.expired + current.skipped == 0;
+        self.is_in_parts()
+            && !self.policy.needs_whole_step
+            && is_small_first_step
+            && is_undisturbed
+            && step.unsent_count() + current.pending > 0
+            && now - step.started_at < MAX_COMPLETION_TIME.min(self.policy.step_timeout)
     }
 
     fn between_steps(
@@ -441,7 +504,7 @@ impl Canary {
             return CanaryAction::Hold;
         }
         CanaryAction::Send {
-            at_most: self.step.as_ref().map_or(0, Step::unsent_count),
+            at_most: self.step.as_ref().map_or(0, Step::unsent_count) - self.withheld(),
         }
     }
 
@@ -465,6 +528,13 @@ impl Canary {
             CanaryAction::Watch
         };
         if observation.dlq_ready && observation.current.pending == 0 {
+            if self.withheld() > 0 {
+                return if request.suspend {
+                    CanaryAction::Pause
+                } else {
+                    CanaryAction::BeginPart
+                };
+            }
             let has_only_returns =
                 observation.current.settled == 0 && observation.returned_in_step > 0;
             let step_verdict = if has_only_returns {
@@ -530,7 +600,8 @@ impl Canary {
             }
             return action;
         }
-        if self.remaining() == 0 || self.policy.needs_whole_step {
+        // A part without a result does not show how large the next may be.
+        if self.remaining() == 0 || self.policy.needs_whole_step || self.withheld() > 0 {
             return self.finish(
                 ReplayVerdict::Unsettled(settlement.cause.clone()),
                 Some(StepVerdict::PartlySettled),

@@ -37,6 +37,8 @@ use tokio::time::Instant;
 
 /// How often the progress of sent messages is polled.
 pub(super) const POLL_INTERVAL: Duration = Duration::from_millis(250);
+/// The shortest wait for a poll, right after a part of a step was sent.
+const PART_POLL_INTERVAL: Duration = Duration::from_millis(50);
 /// Automatic runs go on all day, and a consumer group's offsets move only with its commits, so such
 /// a run polls less often.
 const AUTOMATIC_SENDING_INTERVAL: Duration = Duration::from_millis(500);
@@ -218,6 +220,30 @@ impl ActiveSteps {
             .chain(self.earlier.partitions())
             .count();
         shortest.max(POLL_INTERVAL_PER_PARTITION * u32::try_from(partitions).unwrap_or(u32::MAX))
+    }
+
+    /// The wait for the next poll. A fast consumer finishes a part long before the usual interval,
+    /// so the polls after one begin quickly and slow down.
+    pub fn watch_interval(&self, job: &Job) -> Duration {
+        let usual = self.poll_interval(job);
+        match self.pacer.timer.as_ref().and_then(|timer| timer.last_send) {
+            Some(sent_at) if self.canary.is_in_parts() => {
+                let waited = Duration::from_millis((self.clock.now() - sent_at).unsigned_abs());
+                (waited / 4).clamp(PART_POLL_INTERVAL, usual)
+            }
+            _ => usual,
+        }
+    }
+
+    /// Releases the step's next part, which gets a baseline and waits of its own.
+    fn begin_part(&mut self) {
+        if let Some(step) = self.canary.step() {
+            let size = self.pacer.begin_part(step);
+            self.canary.record_part_started(size);
+        }
+        self.target_ends = TargetEnds::default();
+        self.lag_meter = LagMeter::default();
+        self.consumer_wait.end_step();
     }
 
     /// The result of the previous poll, unless the next one is due.

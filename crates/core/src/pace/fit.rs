@@ -6,10 +6,15 @@ use std::collections::VecDeque;
 const KEPT_STEPS: usize = 8;
 /// The slowest of this many steps sets the size, because the jobs of one may be quick by chance.
 const SIZING_STEPS: usize = 3;
+/// An earlier step counts only if the last is at most this many times as large, because the error
+/// of its timing grows by the same factor.
+const MAX_SIZE_RATIO: u64 = 4;
 /// A step that was too quick to measure vouches for one that is this many times as large.
 const MAX_GROWTH: f64 = 30.0;
 /// A step is timed by polling, so it may have taken about two polls longer than it seemed.
 const UNSEEN_WORK: Millis = 500;
+/// After this time, a timing says too little about today's jobs.
+const RECENT_MILLIS: Millis = 600_000;
 
 /// The time that a consumer has for a step. A step is planned to take half of it.
 #[derive(Clone, Copy, Debug)]
@@ -105,12 +110,15 @@ impl StepFit {
     pub fn max_size(&self) -> Option<u64> {
         let last = self.steps.front()?;
         // The rate may have risen since the earlier steps, so their time to send says nothing.
-        let recent = self.steps.iter().take(SIZING_STEPS).map(|step| {
-            self.size_shown_by(&StepTiming {
-                sending: 0,
-                ..*step
-            })
-        });
+        let recent = self.steps.iter().take(SIZING_STEPS);
+        let recent = recent
+            .filter(|step| MAX_SIZE_RATIO * step.sent >= last.sent)
+            .map(|step| {
+                self.size_shown_by(&StepTiming {
+                    sending: 0,
+                    ..*step
+                })
+            });
         let size = recent
             .fold(self.size_shown_by(last), f64::min)
             .min(last.sent as f64 * self.max_growth(last));
@@ -150,6 +158,33 @@ impl StepFit {
             Allowance::Timeout(_) => work,
         };
         step.sent as f64 * self.time_limit() as f64 / needed
+    }
+}
+
+/// The size that fit a queue's consumer in its last replay, from which an automatic run may start.
+#[derive(Debug, Default)]
+pub struct RecentFit {
+    size: Option<u64>,
+    settled_at: Millis,
+}
+
+impl RecentFit {
+    /// A message may fail much sooner than it would succeed, so failures can only lower the size.
+    pub fn update(&mut self, fit: &StepFit, has_settled: bool, now: Millis) {
+        if has_settled {
+            self.size = fit.max_size();
+            self.settled_at = now;
+        } else {
+            self.size = self.size.min(fit.max_size());
+        }
+    }
+
+    pub fn size(&self, now: Millis) -> Option<u64> {
+        if now - self.settled_at < RECENT_MILLIS {
+            self.size
+        } else {
+            None
+        }
     }
 }
 
@@ -219,6 +254,40 @@ mod tests {
             fit.add(step, true);
             assert_eq!(fit.max_size(), Some(expected), "{step:?}");
         }
+    }
+
+    /// Returns the fit after one consumer has finished steps of these sizes in these times.
+    fn fit_after(steps: &[(u64, Millis)]) -> StepFit {
+        let mut fit = StepFit::new(Allowance::Lock(30_000));
+        for &(sent, held) in steps {
+            let step = StepTiming {
+                sent,
+                sending: 0,
+                held,
+                consumers: 1.0,
+            };
+            fit.add(step, true);
+        }
+        fit
+    }
+
+    #[test]
+    fn slow_poll_of_a_small_part_does_not_limit_large_steps() {
+        let fit = fit_after(&[(4, 0), (3, 1500), (20, 0)]);
+        assert_eq!(fit.max_size(), Some(600));
+    }
+
+    #[test]
+    fn only_a_recent_success_vouches_for_a_size() {
+        let (quick, slow) = (fit_after(&[(1, 0)]), fit_after(&[(1, 4000)]));
+        let mut recent = RecentFit::default();
+        recent.update(&quick, false, 0);
+        assert_eq!(recent.size(0), None);
+        recent.update(&quick, true, 0);
+        assert_eq!(recent.size(0), Some(30));
+        recent.update(&slow, false, 1000);
+        assert_eq!(recent.size(1000), Some(3));
+        assert_eq!(recent.size(RECENT_MILLIS), None);
     }
 
     #[test]

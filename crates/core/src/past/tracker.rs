@@ -19,6 +19,7 @@ use crate::kafka::{LogRange, TopicId};
 use crate::ledger::{Copied, Evidence, LedgerError, PositionSet, Rewind, RewindSet};
 use crate::message::redeliveries::Redeliveries;
 use crate::pace::budget::RetryBudget;
+use crate::pace::fit::RecentFit;
 use crate::queue::Queue;
 use crate::time::{Millis, now};
 use parking_lot::Mutex;
@@ -38,6 +39,7 @@ pub struct RedeliveryTracker {
     pub traffic: TrafficMeter,
     /// Carries the rate of automatic replay from run to run. A restart begins at a low rate again.
     pub budget: Mutex<RetryBudget>,
+    pub recent_fit: Mutex<RecentFit>,
 }
 
 #[derive(Default)]

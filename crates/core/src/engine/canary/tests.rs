@@ -67,6 +67,101 @@ fn after_first_step() -> Canary {
     canary
 }
 
+/// A canary that has sent the first message of its first step at time 0.
+fn after_first_part(policy: Policy) -> Canary {
+    let mut canary = Canary::new(policy, 120, true);
+    canary.record_step_started(1, policy.initial_step, 0);
+    canary.record_part_started(1);
+    assert_eq!(
+        canary.next(&observation(0, 0), no_request(), 0),
+        CanaryAction::Send { at_most: 1 }
+    );
+    canary.record_batch(1, 0, 0);
+    canary
+}
+
+fn all_returned(returned: u64, pending: u64) -> Observation {
+    Observation {
+        returned,
+        returned_in_step: returned,
+        ..observation(0, pending)
+    }
+}
+
+#[test]
+fn each_part_waits_for_the_one_before_with_a_deadline_of_its_own() {
+    let mut canary = after_first_part(POLICY);
+    let pause = ControlRequest {
+        suspend: true,
+        cancel: false,
+    };
+    let mut now = 0;
+    for (settled, size) in [(1, 2), (3, 4), (7, 3)] {
+        now += 59_000;
+        let waiting = observation(settled - 1, 1);
+        let action = poll_twice(&mut canary, &waiting, no_request(), now);
+        assert_eq!(action, CanaryAction::Watch);
+        let done = observation(settled, 0);
+        assert_eq!(canary.next(&done, pause, now), CanaryAction::Pause);
+        assert_eq!(
+            canary.next(&done, no_request(), now),
+            CanaryAction::BeginPart
+        );
+        canary.record_part_started(size);
+        assert_eq!(
+            canary.next(&done, no_request(), now),
+            CanaryAction::Send { at_most: size }
+        );
+        canary.record_batch(size, 0, now);
+    }
+    assert_eq!(
+        canary.next(&observation(10, 0), no_request(), now),
+        CanaryAction::BeginStep {
+            number: 2,
+            size: 20
+        }
+    );
+}
+
+#[test]
+fn part_that_times_out_ends_the_replay() {
+    let mut canary = after_first_part(POLICY);
+    canary.record_part_started(2);
+    canary.record_batch(2, 0, 0);
+    assert_eq!(
+        poll_twice(&mut canary, &observation(2, 1), no_request(), 150_000),
+        CanaryAction::Finish(ReplayVerdict::Unsettled(UnsettledCause::Waiting))
+    );
+}
+
+#[test]
+fn only_a_small_and_quick_first_step_of_a_share_group_outlives_a_return() {
+    let stop = CanaryAction::Finish(ReplayVerdict::Returned);
+    for (needs_whole_step, initial_step, now, expected) in [
+        (false, 10, 1000, CanaryAction::BeginPart),
+        (false, 10, 15_000, stop.clone()),
+        (false, 11, 1000, stop.clone()),
+        (true, 10, 1000, stop.clone()),
+    ] {
+        let policy = Policy {
+            needs_whole_step,
+            initial_step,
+            ..POLICY
+        };
+        let action = after_first_part(policy).next(&all_returned(1, 0), no_request(), now);
+        assert_eq!(action, expected, "{policy:?} at {now}");
+    }
+
+    let mut canary = after_first_part(POLICY);
+    canary.record_part_started(9);
+    canary.record_batch(9, 0, 0);
+    assert_eq!(
+        canary.next(&all_returned(9, 1), no_request(), 1),
+        CanaryAction::Watch
+    );
+    assert_eq!(canary.next(&all_returned(10, 0), no_request(), 2), stop);
+}
+
 #[test]
 fn steps_double_up_to_the_cap() {
     let mut canary = Canary::new(POLICY, 120, true);
@@ -896,6 +991,7 @@ impl Model {
                 self.left_out += left_out;
             }
             CanaryAction::Finish(verdict) => self.verdict = Some(verdict),
+            CanaryAction::BeginPart => prop_assert!(false, "no step was divided"),
             CanaryAction::Watch | CanaryAction::Pause | CanaryAction::Hold => {}
         }
         Ok(())

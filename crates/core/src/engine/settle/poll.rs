@@ -120,6 +120,7 @@ impl ActiveSteps {
                 || self.consumer_wait.is_waiting()
                 || self.marker_wait.is_waiting()
                 || self.waits_for_progress(job)
+                || self.waits_for_retry()
                 || (self.grace_period.is_running() && !self.settlement.cause.invalidates_offsets()),
         };
         self.last_observation = Some((observation.clone(), Instant::now()));
@@ -147,7 +148,7 @@ impl ActiveSteps {
         Ok(())
     }
 
-    /// Whether the step is fully sent and only needs a consumer in order to settle.
+    /// Whether the sent messages only need a consumer in order to settle.
     fn lacks_consumer(&self) -> bool {
         let is_sent = matches!(self.canary.phase(), Phase::Settling { .. });
         is_sent && self.last_sample.group.empty && !self.settlement.cause.invalidates_offsets()
@@ -160,6 +161,11 @@ impl ActiveSteps {
             && self
                 .lag_meter
                 .has_progressed_since(self.clock.now() - job.policy.step_timeout)
+    }
+
+    /// The time that an application delays a retry does not count against the step's deadline.
+    fn waits_for_retry(&self) -> bool {
+        self.returns.is_retry_delayed() && !self.settlement.cause.invalidates_offsets()
     }
 
     fn is_dlq_ready(&self, requests: Requests) -> bool {

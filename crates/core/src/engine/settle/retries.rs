@@ -10,9 +10,15 @@ use crate::engine::Job;
 use crate::kafka::Isolation;
 use crate::kafka::admin::share_groups::GroupKind;
 use crate::kafka::admin::{Admin, AdminError, OffsetSpec};
+use crate::kafka::record::Record;
 use crate::kafka::{Coordinates, TopicPartition};
 use crate::time::Millis;
 use std::collections::BTreeMap;
+
+/// Spring's header for when a retry is due, in milliseconds, big-endian and of any length.
+const DUE_HEADER: &str = "retry_topic-backoff-timestamp";
+/// The API's limit for a declared delay.
+const MAX_DELAY: Millis = 6 * 3_600_000;
 
 pub type RetryCommits = BTreeMap<TopicPartition, i64>;
 
@@ -25,10 +31,19 @@ struct Waiting {
     target: Coordinates,
     /// Until this time, a commit does not show that the message was tried again.
     delayed_until: Option<Millis>,
+    /// When the record itself says that it is due.
+    due_at: Option<Millis>,
 }
 
 impl Retries {
-    pub fn add(&mut self, job: &Job, retry: Coordinates, target: Coordinates, now: Millis) {
+    pub fn add(
+        &mut self,
+        job: &Job,
+        retry: Coordinates,
+        target: Coordinates,
+        due_at: Option<Millis>,
+        now: Millis,
+    ) {
         let topic = job
             .retry_topics()
             .iter()
@@ -42,8 +57,15 @@ impl Retries {
             Waiting {
                 target,
                 delayed_until,
+                due_at: due_at.map(|due_at| due_at.min(now + MAX_DELAY)),
             },
         );
+    }
+
+    /// Whether some message is not yet due for its next attempt.
+    pub fn is_delayed(&self, now: Millis) -> bool {
+        let mut waiting = self.0.values();
+        waiting.any(|waiting| Some(now) < waiting.delayed_until.max(waiting.due_at))
     }
 
     pub fn remove_finished(&mut self, commits: &RetryCommits, now: Millis) {
@@ -65,6 +87,14 @@ impl Retries {
         }
         waiting
     }
+}
+
+/// Returns when a record of a retry topic is due, if it says so.
+pub fn due_at(record: &Record) -> Option<Millis> {
+    let mut bytes = record.header(DUE_HEADER)?.iter();
+    bytes.try_fold(0, |time: Millis, byte| {
+        Some(time.checked_mul(256)? + Millis::from(*byte))
+    })
 }
 
 /// Reads each retry group's offsets on its own topic.

@@ -248,6 +248,11 @@ impl ReturnWatcher {
         self.retries.waiting()
     }
 
+    /// Whether one of those is not yet due for its next attempt.
+    pub fn is_retry_delayed(&self) -> bool {
+        self.retries.is_delayed(crate::time::now())
+    }
+
     pub fn ambiguous(&self) -> &PartitionSets {
         &self.ambiguous
     }
@@ -280,6 +285,7 @@ impl ReturnWatcher {
 
         let Findings {
             mut returned,
+            due_times,
             ambiguous,
             ambiguous_topic,
             downstream_topic,
@@ -288,7 +294,8 @@ impl ReturnWatcher {
             .extract_if(.., |found| self.is_retry_topic(job, &found.at.topic))
             .collect();
         for found in retrying {
-            self.retries.add(job, found.at, found.target, now);
+            let due_at = due_times.get(&found.at).copied();
+            self.retries.add(job, found.at, found.target, due_at, now);
         }
         self.retries.remove_finished(&retry_commits, now);
 

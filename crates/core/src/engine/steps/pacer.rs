@@ -1,8 +1,8 @@
 //! Applies the rules of [`crate::pace`] to a running replay, and reports the result. No I/O.
 //!
-//! The canary proposes each step, and the pacer may shrink, delay or refuse it.
+//! The canary proposes each step, and the pacer may shrink, delay, divide or refuse it.
 
-use super::timer::StepTimer;
+use super::timer::{Batches, StepTimer};
 use crate::api::{PaceLimit, ReplayPace, StepVerdict, Time};
 use crate::engine::Job;
 use crate::engine::canary::{Canary, Step};
@@ -10,9 +10,11 @@ use crate::engine::settle::offsets::SettlingKind;
 use crate::pace::budget::{GoodStep, PartialStep};
 use crate::pace::fit::{Allowance, StepFit, StepTiming};
 use crate::pace::guard::{FailureGuard, RunTotals, StepHealth};
+use crate::past::tracker::RedeliveryTracker;
 use crate::signed;
 use crate::time::{Millis, now};
 use jiff::Timestamp;
+use std::sync::Arc;
 
 /// A shorter step timeout asks to hear of a stuck consumer sooner, and not for smaller steps.
 const MIN_TIMEOUT: Millis = 60_000;
@@ -33,12 +35,28 @@ pub enum Admission {
 #[derive(Clone, Copy)]
 struct MeasuredStep {
     number: u32,
+    batches: Batches,
+    /// The timing of its last part.
     timing: StepTiming,
     latency: Option<Millis>,
     reporting_delay: Millis,
     last_send: Millis,
     /// The time from its last send to its verdict.
     settling: Millis,
+}
+
+#[derive(Clone, Copy)]
+struct SlowStep {
+    number: u32,
+    timing: StepTiming,
+}
+
+/// The part of a step that is under way. A step that is not divided has one part.
+#[derive(Clone, Copy, Default)]
+struct Part {
+    size: u64,
+    /// How many messages of the step had settled before it.
+    settled_before: u64,
 }
 
 pub struct Pacer {
@@ -48,9 +66,11 @@ pub struct Pacer {
     pub rate: f64,
     rate_limit: f64,
     fit: StepFit,
+    part: Part,
+    tracker: Arc<RedeliveryTracker>,
     guard: FailureGuard,
     last: Option<MeasuredStep>,
-    slowest: Option<MeasuredStep>,
+    slowest: Option<SlowStep>,
     /// Whether an unacknowledged transaction marker has held up a step.
     has_met_marker: bool,
     /// The size that the canary has earned, to which the steps return after a slow one.
@@ -79,6 +99,8 @@ impl Pacer {
             rate: 1.0,
             rate_limit: 1.0,
             fit: StepFit::new(allowance),
+            part: Part::default(),
+            tracker: job.tracker.clone(),
             guard: FailureGuard::default(),
             last: None,
             slowest: None,
@@ -140,31 +162,80 @@ impl Pacer {
         })
     }
 
-    pub fn end_step(&mut self, step: &Step, now: Millis) {
-        let timer = self.timer.take().unwrap_or_default();
-        self.has_met_marker |= timer.has_waited_for_marker();
-        let Some((timing, last_send)) = timer.timing().zip(timer.last_send) else {
-            return;
+    /// Starts timing a step of `size` messages, and returns the size of its first part. That is one
+    /// message until some owner has timed the consumer.
+    pub fn begin_step(&mut self, job: &Job, size: u64) -> u64 {
+        let can_be_timed = !job.policy.all_at_once && job.settling_group.is_some();
+        let size = if !can_be_timed || self.max_size(job).is_some() {
+            size
+        } else if job.start.automatic {
+            self.tracker.recent_fit.lock().size(now()).unwrap_or(1)
+        } else {
+            1
         };
+        self.timer = Some(StepTimer::default());
+        self.part = Part {
+            size,
+            settled_before: 0,
+        };
+        size
+    }
+
+    /// Learns from the part that has ended, and returns the size of the next.
+    pub fn begin_part(&mut self, step: &Step) -> u64 {
+        let size = match self.end_part(step) {
+            Some(timing) => self.fit.max_size().unwrap_or(1).min(2 * timing.sent),
+            None => self.part.size,
+        };
+        self.timer.get_or_insert_default().begin_part();
+        self.part = Part {
+            size,
+            settled_before: step.settled,
+        };
+        size
+    }
+
+    /// Returns `None` if the part could not be timed.
+    fn end_part(&mut self, step: &Step) -> Option<StepTiming> {
+        let timer = self.timer.as_ref()?;
+        self.has_met_marker |= timer.has_waited_for_marker();
+        let timing = timer.timing()?;
         // A partly settled step has waited for a stuck message, which says nothing about the
         // others.
         if step.end != Some(StepVerdict::PartlySettled) {
-            self.fit.add(timing, 2 * step.settled > step.sent);
+            let settled = step.settled.saturating_sub(self.part.settled_before);
+            let has_settled = 2 * settled > timing.sent;
+            self.fit.add(timing, has_settled);
+            let mut recent = self.tracker.recent_fit.lock();
+            recent.update(&self.fit, has_settled, now());
         }
+        if self
+            .slowest
+            .is_none_or(|slowest| slowest.timing.held < timing.held)
+        {
+            self.slowest = Some(SlowStep {
+                number: step.number,
+                timing,
+            });
+        }
+        Some(timing)
+    }
+
+    pub fn end_step(&mut self, step: &Step, now: Millis) {
+        let timing = self.end_part(step);
+        let timer = self.timer.take().unwrap_or_default();
+        let Some((timing, last_send)) = timing.zip(timer.last_send) else {
+            return;
+        };
         self.last = Some(MeasuredStep {
             number: step.number,
+            batches: timer.step,
             timing,
             latency: timer.average_latency(),
             reporting_delay: timer.reporting_delay,
             last_send,
             settling: now - last_send,
         });
-        if self
-            .slowest
-            .is_none_or(|slowest| slowest.timing.held < timing.held)
-        {
-            self.slowest = self.last;
-        }
     }
 
     /// Decides on the step that the canary proposes.
@@ -259,10 +330,10 @@ impl Pacer {
         let mut budget = job.tracker.budget.lock();
         let reason = if !self.guard.is_raised() {
             let step = GoodStep {
-                sent: step.timing.sent,
+                sent: step.batches.sent,
                 latency: step.latency,
                 reporting_delay: step.reporting_delay,
-                sending: step.timing.sending,
+                sending: step.batches.sending,
                 settling: step.settling,
                 time_limit: self.fit.time_limit(),
                 remaining,
@@ -290,7 +361,7 @@ impl Pacer {
         }
     }
 
-    /// Returns `None` until some owner has measured a step.
+    /// Returns `None` until some owner has timed a message.
     fn max_size(&self, job: &Job) -> Option<u64> {
         let inherited = || Some(job.prior_pace.as_ref()?.max_step_size?.unsigned_abs());
         let mut size = self

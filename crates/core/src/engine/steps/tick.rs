@@ -2,7 +2,6 @@
 //! act.
 
 use super::pacer::Admission;
-use super::timer::StepTimer;
 use crate::api::outcome::Reason;
 use crate::engine::canary::{CanaryAction, ControlRequest, ReplayVerdict};
 use crate::engine::outcome::Criteria;
@@ -17,6 +16,7 @@ use futures::FutureExt;
 use std::time::Duration;
 
 const SETTLING: &str = "the step is fully sent; waiting for the group to settle it";
+const TIMING: &str = "timing the consumer; the rest of the step waits for the messages sent so far";
 const WAITING_FOR_MEMORY: &str =
     "taking turns with other replays and previews, to stay within the operator's memory limit";
 const HOLD_SUFFIX: &str = "so a failed message could be lost. Sending continues once that is fixed";
@@ -78,9 +78,9 @@ impl Run {
         }
 
         let action = steps.canary.next(&observation, request, steps.clock.now());
-        let poll_interval = steps.poll_interval(&self.job);
         steps.archive_ended_step();
-        if !matches!(action, CanaryAction::Send { .. }) {
+        let poll_interval = steps.watch_interval(&self.job);
+        if !matches!(action, CanaryAction::Send { .. } | CanaryAction::BeginPart) {
             steps.builder.release_memory();
         }
         self.record_watched_topics().await?;
@@ -93,6 +93,11 @@ impl Run {
         match action {
             CanaryAction::BeginStep { number, size } => {
                 self.pace(number, size, requests, poll_interval).await
+            }
+            CanaryAction::BeginPart => {
+                if let Some(steps) = self.phase.steps_mut() {
+                    steps.begin_part();
+                }
             }
             CanaryAction::Send { at_most } => {
                 self.publish_action(&action);
@@ -176,7 +181,8 @@ impl Run {
             steps
                 .canary
                 .record_step_started(number, size, steps.clock.now());
-            steps.pacer.timer = Some(StepTimer::default());
+            let first_part = steps.pacer.begin_step(&self.job, size);
+            steps.canary.record_part_started(first_part);
             steps.lag_meter = LagMeter::default();
             steps.before_step = self.account.sent.clone();
             steps.before_step.add(&self.account.uncertain);
@@ -185,13 +191,19 @@ impl Run {
 
     pub fn publish_action(&self, action: &CanaryAction) {
         match action {
-            CanaryAction::BeginStep { .. } | CanaryAction::Send { .. } => {
+            CanaryAction::BeginStep { .. }
+            | CanaryAction::BeginPart
+            | CanaryAction::Send { .. } => {
                 let notes = vec![self.throttle_note(), self.memory_note()];
                 self.publish_step(Reason::Sending, "sending", notes)
             }
             CanaryAction::Watch => {
                 let notes = vec![self.throttle_note(), self.unsettled_note()];
-                self.publish_step(Reason::Settling, SETTLING, notes)
+                let activity = match self.phase.steps() {
+                    Some(steps) if steps.canary.withheld() > 0 => TIMING,
+                    _ => SETTLING,
+                };
+                self.publish_step(Reason::Settling, activity, notes)
             }
             CanaryAction::Pause => {
                 self.publish_step(Reason::Suspended, SUSPENDED_MESSAGE, Vec::new())

@@ -13,9 +13,9 @@ const MAX_CONSUMERS: usize = 10;
 
 #[derive(Debug, Default)]
 pub struct StepTimer {
-    sent: u64,
-    /// The time between the batches, without pauses.
-    sending: Millis,
+    /// The batches of the whole step, and those of its current part, which may be all.
+    pub step: Batches,
+    part: Batches,
     pub last_send: Option<Millis>,
     partitions: BTreeMap<TopicPartition, PartitionTimes>,
     members: usize,
@@ -26,6 +26,13 @@ pub struct StepTimer {
     pub reporting_delay: Millis,
     /// The record lock, if a transaction marker has been in the way.
     marker_lock: Option<Millis>,
+}
+
+#[derive(Clone, Copy, Debug, Default)]
+pub struct Batches {
+    pub sent: u64,
+    /// The time between the batches, without pauses.
+    pub sending: Millis,
 }
 
 #[derive(Debug)]
@@ -43,13 +50,25 @@ struct PartitionTimes {
 
 impl StepTimer {
     pub fn add_batch(&mut self, sent: u64, now: Millis) {
-        if let Some(last) = self.last_send.replace(now) {
-            self.sending += (now - last).min(MAX_BATCH_INTERVAL);
+        let interval = now - self.last_send.replace(now).unwrap_or(now);
+        for batches in [&mut self.step, &mut self.part] {
+            if batches.sent > 0 {
+                batches.sending += interval.min(MAX_BATCH_INTERVAL);
+            }
+            batches.sent += sent;
         }
-        self.sent += sent;
         for times in self.partitions.values_mut() {
             times.drained_at = None;
         }
+    }
+
+    pub fn begin_part(&mut self) {
+        // The wait for a marker would pass for latency.
+        if self.has_waited_for_marker() {
+            *self = Self::default();
+        }
+        self.part = Batches::default();
+        self.partitions.clear();
     }
 
     pub fn update(&mut self, watched: &WatchedMessages, sample: &SettlementSample, now: Millis) {
@@ -113,20 +132,20 @@ impl StepTimer {
         };
         self.partitions
             .values()
-            .any(|times| times.pending_at - last_send + self.sending > lock * 9 / 10)
+            .any(|times| times.pending_at - last_send + self.part.sending > lock * 9 / 10)
     }
 
     pub fn average_latency(&self) -> Option<Millis> {
         if self.has_waited_for_marker() {
             return None;
         }
-        self.total_latency.checked_div(self.sent as Millis)
+        self.total_latency.checked_div(self.step.sent as Millis)
     }
 
-    /// Returns `None` if nothing was sent.
+    /// Times the current part. Returns `None` if that has sent nothing.
     pub fn timing(&self) -> Option<StepTiming> {
         let last_send = self.last_send?;
-        if self.sent == 0 {
+        if self.part.sent == 0 {
             return None;
         }
 
@@ -143,11 +162,11 @@ impl StepTimer {
         }
 
         // Some of the members were busy with the earlier records of the same polls.
-        let sent = self.sent as f64;
+        let sent = self.part.sent as f64;
         let consumers = self.members as f64 * sent / (sent + ahead as f64);
         Some(StepTiming {
-            sent: self.sent,
-            sending: self.sending,
+            sent: self.part.sent,
+            sending: self.part.sending,
             held,
             consumers: consumers.clamp(1.0, sent),
         })

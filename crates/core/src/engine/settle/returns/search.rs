@@ -8,6 +8,7 @@ use super::{OpenIn, ReturnPoll, Returned};
 use crate::api::{ConsumerGroupDLQSpec, DeadLetterFormat, Kafka};
 use crate::engine::Job;
 use crate::engine::settle::offsets::Offsets;
+use crate::engine::settle::retries;
 use crate::engine::settle::sampler::WatchError;
 use crate::format::Format;
 use crate::kafka::Coordinates;
@@ -21,11 +22,14 @@ use crate::queue::directory::DeclaredQueue;
 use crate::queue::related::AttemptClock;
 use crate::queue::related::names::is_named_for_other;
 use crate::queue::returns::{self, Clues, Place};
+use crate::time::Millis;
 use std::collections::{BTreeMap, BTreeSet};
 
 #[derive(Default)]
 pub struct Findings {
     pub returned: Vec<Returned>,
+    /// When those of the new records that name a time are due for a retry.
+    pub due_times: BTreeMap<Coordinates, Millis>,
     /// The sent records that may or may not have failed, and a topic with a record that suggests
     /// so.
     pub ambiguous: Offsets,
@@ -411,6 +415,9 @@ impl<'a> ReturnSearch<'a> {
             None => (Cause::Other, String::new(), None),
         };
         let at = Coordinates::new(&topic.name, record.partition, record.offset);
+        if let Some(due_at) = retries::due_at(record) {
+            self.findings.due_times.insert(at.clone(), due_at);
+        }
         self.findings.returned.push(Returned {
             replayed,
             target,
