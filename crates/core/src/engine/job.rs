@@ -62,6 +62,11 @@ pub struct Job {
     pub has_preview_token: bool,
     /// Whether unsendable messages are skipped instead of failing the replay.
     pub skip_unsendable: bool,
+    /// Whether each batch leaves out the messages whose key has got a newer record.
+    pub checks_newer_records: bool,
+    /// Whether the selection has `skipSuperseded`, which sends the selected values of a key in
+    /// order.
+    pub skips_superseded: bool,
     pub include_replayed: bool,
     pub tracker: Arc<RedeliveryTracker>,
     /// The queue as it was when the job was built, and `spec.trustSources`. A message is classified

@@ -197,8 +197,8 @@ impl Run {
         let has_turn = steps.wait_before_batch(&self.job).is_none()
             && steps.recent_observation(&self.job).is_some()
             && !self.requests.has_changed().unwrap_or(true);
-        // An automatic run reads the targets before each batch.
-        if !has_turn || self.job.start.automatic || self.producer.is_none() {
+        let checks_keys = self.job.start.automatic || steps.builder.key_guard.follows_targets();
+        if !has_turn || checks_keys || self.producer.is_none() {
             return None;
         }
 

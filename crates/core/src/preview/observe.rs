@@ -7,15 +7,14 @@ mod audience;
 mod dormant;
 mod groups;
 mod layouts;
-mod required_headers;
 #[cfg(test)]
 pub mod samples;
+mod source_headers;
 mod subjects;
 
 pub use self::application::ObservedApplication;
 use self::audience::Audience;
 pub use self::groups::{GroupInfo, dead_letter_topic_of};
-pub use self::required_headers::RequiredHeaders;
 pub use self::subjects::SubjectChange;
 use crate::api;
 use crate::backlog::{Attempts, Backlogs, OpenMessages, held_back};
@@ -37,6 +36,7 @@ use crate::payload::edit::{EditKey, Editor, queue_name};
 use crate::queue::Queue;
 use crate::queue::internal_topics::{RequiredTopic, UncreatableTopic, uncreatable_topics};
 use crate::queue::replayable::{Verification, verification};
+use crate::queue::routing::Routing;
 use crate::queue::scope::Scope;
 use crate::queue::topics::{
     TopicInfo, find_dead_letter_topic, full_spans, has_original_timestamps, log_ranges, look_up,
@@ -46,6 +46,7 @@ use crate::scan::newer_records::{NewerRecordSearch, Superseded};
 use crate::scan::result::ScanResult;
 use crate::scan::scanner::Scanner;
 use crate::scan::select::Matcher;
+use std::borrow::Cow;
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 use std::time::Duration;
@@ -60,7 +61,6 @@ pub struct ObserveRequest<'a> {
     pub bounds: Option<Vec<Span>>,
     /// The settling group, if the spec names one.
     pub settling_group: Option<&'a str>,
-    /// An automatic replay looks for newer records however long that takes.
     pub is_automatic: bool,
     /// See [`originals::LookupRequest::continues`].
     pub is_first_preview: bool,
@@ -106,8 +106,9 @@ pub struct PreviewObservation {
     pub attempts: Option<(Attempts, Arc<api::AutoReplay>)>,
     /// The topics that dead letters name, and the target.
     pub topics: BTreeMap<String, TopicInfo>,
-    /// The source topics of embedded payloads whose records cannot be read without their headers.
-    pub required_headers: BTreeMap<String, RequiredHeaders>,
+    /// If copies without headers are selected, the names of the headers that a consumer could need,
+    /// by source topic. A topic is missing if it has no record to tell from.
+    pub source_headers: BTreeMap<String, BTreeSet<String>>,
     /// The groups that read the targets.
     pub readers: Vec<GroupReader>,
     pub group_visibility: GroupVisibility,
@@ -263,19 +264,10 @@ pub async fn observe(
             .map(|open| other_messages(&open, &scan, open_duplicates(&siblings, actions)))
     };
     let targets = targets(&scope, &scan);
-    let mut superseded = match skipped {
+    let superseded = match skipped {
         Some(skipped) => skipped,
-        None => superseded(&scope, &scan, &topics, &past.lineage, is_automatic).await?,
+        None => superseded(&scope, &scan, &topics, &past.lineage).await?,
     };
-    // Without a position, nothing shows which records are newer than a message. An automatic
-    // replay parks such messages.
-    superseded.is_incomplete |= !is_automatic
-        && !scan.without_source.is_empty()
-        && (matcher.skips_superseded()
-            || targets
-                .iter()
-                .filter_map(|name| topics.get(name))
-                .any(TopicInfo::is_compacted));
     let adoption =
         adoption::observe_with_copies(queue, &scope, &past, &scan, (matcher, &spans)).await?;
     let partitions = partitions(&topics, &targets);
@@ -304,6 +296,8 @@ pub async fn observe(
         dead_letter_topics,
         application,
     } = audience;
+    let source_headers =
+        Box::pin(source_headers::sample(&scope, &scan, application.as_ref())).await?;
     Ok(PreviewObservation {
         format: scope
             .format
@@ -316,12 +310,7 @@ pub async fn observe(
         adoption,
         cluster_id: cluster.id,
         attempts: attempts(backlogs, queue, is_automatic).await?,
-        required_headers: required_headers::find(
-            scope.settings,
-            &scan.payloads.embedded_by_topic,
-            &topics,
-        )
-        .await?,
+        source_headers,
         dormant,
         verification,
         prefix_conflict: past
@@ -357,23 +346,21 @@ async fn superseded(
     scan: &ScanResult,
     topics: &BTreeMap<String, TopicInfo>,
     lineage: &Lineage,
-    is_automatic: bool,
 ) -> Result<Superseded, ScanError> {
-    // A replay topic holds only old messages, so newer ones are in the source.
-    let live_topics = if scope.routing().replay_topic().is_some() {
-        scan.main_topics()
-    } else {
-        targets(scope, scan)
+    let mut messages = Cow::Borrowed(&scan.keys.messages);
+    // The group's newer records are in the source, whichever topic its messages come through.
+    let mut live_topics = match scope.copies_to() {
+        None => scan.main_topics(),
+        Some(target) => BTreeSet::from([target.to_owned()]),
     };
-    let search = if is_automatic {
-        NewerRecordSearch::Automatic(&live_topics)
-    } else {
-        NewerRecordSearch::Quick(&live_topics)
-    };
-    scan.keys
-        .messages
-        .superseded(scope, topics, lineage, search)
-        .await
+    if let Routing::Topic(target) = scope.routing()
+        && topics.get(target).is_some_and(TopicInfo::is_compacted)
+    {
+        live_topics.insert(target.to_owned());
+        messages = Cow::Owned(messages.with_target(target));
+    }
+    let search = NewerRecordSearch::Stateful(&live_topics);
+    messages.superseded(scope, topics, lineage, search).await
 }
 
 /// Samples the group, so that a rewind since the last poll counts too. Returns the offsets that the

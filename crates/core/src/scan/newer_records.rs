@@ -1,5 +1,5 @@
 //! Finds messages whose key has a newer record, because replaying an old state after a newer one
-//! may undo it. Previews, `skipSuperseded` and a running automatic replay all search with
+//! may undo it. Previews, `skipSuperseded` and a running replay all search with
 //! [`NewerRecords`].
 //!
 //! Unless the user asks, only topics that hold state are checked. Elsewhere a key usually names a
@@ -22,11 +22,11 @@ use crate::queue::topics::TopicInfo;
 use crate::time::Millis;
 use std::collections::{BTreeMap, BTreeSet, HashMap};
 
-/// Limits the records that an unrequested check reads, so that a preview finishes in seconds.
-const MAX_RECORDS: i64 = 200_000;
 /// Limits the tracked messages to a few MiB.
 pub const MAX_MESSAGES: usize = 200_000;
 const MAX_EXAMPLES: usize = 10;
+/// The partition of a message from another topic, which only its timestamp orders.
+const ELSEWHERE: i32 = -1;
 
 /// The selected messages that have a key, by source partition.
 #[derive(Clone, Debug, Default)]
@@ -51,12 +51,10 @@ pub struct Keyed {
 
 #[derive(Clone, Copy)]
 pub enum NewerRecordSearch<'a> {
-    /// Checks those of these topics that hold state, within a budget.
-    Quick(&'a BTreeSet<String>),
     /// Reads those of these topics that hold state to their ends. A newer record counts even if it
     /// is selected too, because the replay may stop between the two.
-    Automatic(&'a BTreeSet<String>),
-    /// Reads every source to its end.
+    Stateful(&'a BTreeSet<String>),
+    /// Reads every source to its end, for `skipSuperseded`. A selected record does not count.
     Full,
 }
 
@@ -72,35 +70,38 @@ pub struct Superseded {
     pub dead_letters: PartitionSets,
     /// The first few of the messages.
     pub examples: Vec<Coordinates>,
+    /// The other messages whose key has a newer value, in a topic where only a tombstone
+    /// supersedes. Whether that matters depends on the application.
+    pub updated: PartitionSets,
     /// Whether some messages were not checked, because there are too many or their topic cannot be
     /// read.
     pub is_incomplete: bool,
 }
 
 impl SupersededBy {
-    /// Returns `None` for a topic that holds no state. Connect and Streams apply a tombstone as a
-    /// deletion in any topic.
+    /// Returns `None` for a topic that holds no state.
     pub fn of(topic: &TopicInfo, format: &Format) -> Option<Self> {
         if topic.is_compacted() {
             return Some(Self::AnyRecord);
         }
-        matches!(
-            format.name(),
-            Some(DeadLetterFormat::Connect | DeadLetterFormat::Streams)
-        )
-        .then_some(Self::Tombstone)
+        applies_tombstones(format).then_some(Self::Tombstone)
     }
+}
+
+/// Whether the application takes a tombstone for a deletion in any topic.
+pub fn applies_tombstones(format: &Format) -> bool {
+    matches!(
+        format.name(),
+        Some(DeadLetterFormat::Connect | DeadLetterFormat::Streams)
+    )
 }
 
 impl NewerRecordSearch<'_> {
     fn rule(self, name: &str, topic: &TopicInfo, format: &Format) -> Option<SupersededBy> {
         match self {
             Self::Full => Some(SupersededBy::AnyRecord),
-            Self::Quick(names) | Self::Automatic(names) if !names.contains(name) => None,
-            // A sink may update rows from any topic. A user can tell, so a preview counts every
-            // newer record.
-            Self::Quick(_) => SupersededBy::of(topic, format).and(Some(SupersededBy::AnyRecord)),
-            Self::Automatic(_) => SupersededBy::of(topic, format),
+            Self::Stateful(names) if names.contains(name) => SupersededBy::of(topic, format),
+            Self::Stateful(_) => None,
         }
     }
 }
@@ -122,7 +123,26 @@ impl KeyedMessages {
         self.has_overflowed || self.by_partition.contains_key(partition)
     }
 
-    /// Finds the messages whose key has a newer record in their source topic.
+    /// Returns these messages, with those from other topics listed under `target` too. A search of
+    /// that topic then finds what they would overwrite there.
+    pub fn with_target(&self, target: &str) -> Self {
+        let others = self
+            .by_partition
+            .iter()
+            .filter(|(at, _)| at.topic != target);
+        let others = others
+            .flat_map(|(_, messages)| messages)
+            .map(|message| Keyed {
+                is_rewritten: false,
+                ..*message
+            });
+        let mut extended = self.clone();
+        let at = TopicPartition::new(target, ELSEWHERE);
+        extended.by_partition.insert(at, others.collect());
+        extended
+    }
+
+    /// Finds the messages whose key has a newer record in their topic.
     pub async fn superseded(
         &self,
         scope: &Scope<'_>,
@@ -131,7 +151,6 @@ impl KeyedMessages {
         search: NewerRecordSearch<'_>,
     ) -> Result<Superseded, ScanError> {
         let mut superseded = Superseded::default();
-        let mut budget = MAX_RECORDS;
         for (name, topic) in topics {
             let Some(rule) = search.rule(name, topic, scope.format) else {
                 continue;
@@ -145,13 +164,8 @@ impl KeyedMessages {
                 superseded.is_incomplete = true;
                 continue;
             }
-            if !matches!(search, NewerRecordSearch::Automatic(_)) {
-                newer.ignore_selected(self);
-            }
+            newer.counts_selected = matches!(search, NewerRecordSearch::Stateful(_));
             newer.seek(scope.admin, self, topic).await?;
-            if matches!(search, NewerRecordSearch::Quick(_)) {
-                superseded.is_incomplete |= !newer.limit_to(&mut budget, self, topic);
-            }
             newer
                 .catch_up(scope.settings, topic, lineage, || {})
                 .await?;
@@ -184,11 +198,15 @@ pub fn first_offset(record: Position<'_>, origin: Option<Position<'_>>) -> i64 {
 pub struct NewerRecords {
     topic: String,
     rule: SupersededBy,
-    /// One entry for each partition in which the key was seen.
+    /// For each partition in which the key was seen, the newest record that supersedes and the
+    /// newest that does not.
     newest: HashMap<KeyDigest, Vec<Newest>>,
     /// The next offset to read. A partition that is missing here is read from its start.
     positions: BTreeMap<i32, i64>,
-    ignored: PartitionSets,
+    /// The positions of the messages themselves.
+    selected: PartitionSets,
+    /// Whether one of the messages can supersede another.
+    pub counts_selected: bool,
     /// The `redrive.replay` header of a running replay, whose records are not in its own lineage.
     pub own_replay: Option<String>,
 }
@@ -198,10 +216,25 @@ struct Newest {
     partition: i32,
     offset: i64,
     timestamp: Millis,
+    supersedes: bool,
+}
+
+impl Newest {
+    fn is_after(&self, partition: i32, message: &Keyed) -> bool {
+        match partition {
+            // An earlier copy of the message itself has its timestamp.
+            ELSEWHERE => self.timestamp > message.timestamp,
+            _ if partition == self.partition => self.offset > message.offset,
+            _ => self.timestamp >= message.timestamp,
+        }
+    }
 }
 
 impl NewerRecords {
     pub fn new(messages: &KeyedMessages, topic: &str, rule: SupersededBy) -> Self {
+        let selected = messages
+            .of_topic(topic)
+            .map(|(partition, message)| (partition, message.offset));
         Self {
             topic: topic.into(),
             rule,
@@ -210,16 +243,10 @@ impl NewerRecords {
                 .map(|(_, message)| (message.key, Vec::new()))
                 .collect(),
             positions: BTreeMap::new(),
-            ignored: PartitionSets::new(),
+            selected: PartitionSets::from_pairs(selected),
+            counts_selected: true,
             own_replay: None,
         }
-    }
-
-    fn ignore_selected(&mut self, messages: &KeyedMessages) {
-        let selected = messages
-            .of_topic(&self.topic)
-            .map(|(partition, message)| (partition, message.offset));
-        self.ignored = PartitionSets::from_pairs(selected);
     }
 
     /// Moves to the first record of each partition that can be newer than one of the messages.
@@ -230,7 +257,7 @@ impl NewerRecords {
         topic: &TopicInfo,
     ) -> Result<(), ScanError> {
         self.seek_behind(messages, topic);
-        if self.positions.len() <= 1 {
+        if self.positions.len() <= 1 && !self.selected.contains_key(&ELSEWHERE) {
             return Ok(());
         }
 
@@ -277,32 +304,6 @@ impl NewerRecords {
                 .entry(partition)
                 .and_modify(|from| *from = message.offset.saturating_add(1).min(*from));
         }
-    }
-
-    /// Skips what exceeds the budget of records, and returns whether everything fits. Otherwise it
-    /// reads only behind the messages themselves, and the shortest ranges first, so that one old
-    /// message cannot hide the newer records of the others.
-    fn limit_to(&mut self, budget: &mut i64, messages: &KeyedMessages, topic: &TopicInfo) -> bool {
-        let total: i64 = self
-            .unread(topic)
-            .iter()
-            .map(|span| span.until - span.from)
-            .sum();
-        if total <= *budget {
-            *budget -= total;
-            return true;
-        }
-        self.seek_behind(messages, topic);
-        let mut spans = self.unread(topic);
-        spans.sort_by_key(|span| span.until - span.from);
-        for span in spans {
-            if span.until - span.from <= *budget {
-                *budget -= span.until - span.from;
-            } else {
-                self.positions.insert(span.partition, span.until);
-            }
-        }
-        false
     }
 
     fn unread(&self, topic: &TopicInfo) -> Vec<Span> {
@@ -390,9 +391,7 @@ impl NewerRecords {
     }
 
     fn add(&mut self, record: &Record, at: Position<'_>, link: Option<Link>) {
-        if self.rule == SupersededBy::Tombstone && record.value.is_some() {
-            return;
-        }
+        let supersedes = self.rule == SupersededBy::AnyRecord || record.value.is_none();
         let Some(seen) = KeyDigest::from_record(record).and_then(|key| self.newest.get_mut(&key))
         else {
             return;
@@ -408,16 +407,20 @@ impl NewerRecords {
             .own_replay
             .as_ref()
             .is_some_and(|replay| record.header(REPLAY) == Some(replay.as_bytes()));
-        if is_own || self.ignored.contains(partition, offset) {
+        let is_selected = self.selected.contains(partition, offset);
+        if is_own || (is_selected && !(supersedes && self.counts_selected)) {
             return;
         }
 
-        let timestamp = if origin.is_some() {
+        let timestamp = if origin.is_some() || self.selected.contains_key(&ELSEWHERE) {
             first_timestamp(record).unwrap_or(record.timestamp)
         } else {
             record.timestamp
         };
-        match seen.iter_mut().find(|newest| newest.partition == partition) {
+        let same = seen
+            .iter_mut()
+            .find(|newest| (newest.partition, newest.supersedes) == (partition, supersedes));
+        match same {
             Some(newest) => {
                 newest.offset = offset.max(newest.offset);
                 newest.timestamp = timestamp.max(newest.timestamp);
@@ -426,6 +429,7 @@ impl NewerRecords {
                 partition,
                 offset,
                 timestamp,
+                supersedes,
             }),
         }
     }
@@ -433,39 +437,24 @@ impl NewerRecords {
     /// Adds the messages that the records read so far supersede.
     pub fn report(&self, messages: &KeyedMessages, superseded: &mut Superseded) {
         for (partition, message) in messages.of_topic(&self.topic) {
-            if self.supersedes(partition, message) {
+            let (dead_letter_partition, offset) = message.dead_letter;
+            let seen = self.newest.get(&message.key).into_iter().flatten();
+            let mut newer = seen.filter(|newest| newest.is_after(partition, message));
+            let is_own_record_newer = message.is_rewritten
+                && self.counts_selected
+                && self.rule == SupersededBy::AnyRecord;
+            if is_own_record_newer || newer.clone().any(|newest| newest.supersedes) {
                 superseded
                     .dead_letters
-                    .insert(message.dead_letter.0, message.dead_letter.1);
-                if superseded.examples.len() < MAX_EXAMPLES {
-                    superseded.examples.push(Coordinates::new(
-                        &self.topic,
-                        partition,
-                        message.offset,
-                    ));
+                    .insert(dead_letter_partition, offset);
+                if superseded.examples.len() < MAX_EXAMPLES && partition != ELSEWHERE {
+                    let example = Coordinates::new(&self.topic, partition, message.offset);
+                    superseded.examples.push(example);
                 }
+            } else if newer.next().is_some() {
+                superseded.updated.insert(dead_letter_partition, offset);
             }
         }
-    }
-
-    fn supersedes(&self, partition: i32, message: &Keyed) -> bool {
-        let is_own_record_newer =
-            message.is_rewritten && !self.ignored.contains(partition, message.offset);
-        if is_own_record_newer && self.rule == SupersededBy::AnyRecord {
-            return true;
-        }
-
-        self.newest
-            .get(&message.key)
-            .into_iter()
-            .flatten()
-            .any(|newest| {
-                if newest.partition == partition {
-                    newest.offset > message.offset
-                } else {
-                    newest.timestamp >= message.timestamp
-                }
-            })
     }
 }
 
@@ -540,42 +529,56 @@ mod tests {
             },
         ];
         let messages = keyed(&selected);
-        for (rule, ignores_selected, expected) in [
-            (SupersededBy::AnyRecord, true, "1,7"),
-            (SupersededBy::AnyRecord, false, "1-2,7"),
-            (SupersededBy::Tombstone, false, "7"),
+        let records = [&selected[..], &others].concat();
+        for (rule, counts_selected, expected) in [
+            (SupersededBy::AnyRecord, false, ["1,7", ""]),
+            (SupersededBy::AnyRecord, true, ["1-2,7", ""]),
+            (SupersededBy::Tombstone, true, ["7", "1"]),
         ] {
             let mut newer = NewerRecords::new(&messages, "orders", rule);
-            if ignores_selected {
-                newer.ignore_selected(&messages);
-            }
-            for record in selected.iter().chain(&others) {
-                let at = Position {
-                    topic: "orders",
-                    id: TopicId::nil(),
-                    partition: record.partition,
-                    offset: record.offset,
-                };
-                newer.add(record, at, None);
-            }
-            let mut superseded = Superseded::default();
-            newer.report(&messages, &mut superseded);
-            assert_eq!(
-                superseded.dead_letters[&0].to_ranges(),
-                expected,
-                "{rule:?}"
-            );
+            newer.counts_selected = counts_selected;
+            assert_eq!(search(newer, &messages, &records), expected, "{rule:?}");
         }
     }
 
     #[test]
-    fn unrequested_check_reads_only_short_compacted_targets() {
+    fn time_orders_the_records_of_another_target() {
+        let messages = [record("a", 0, 5), record("b", 0, 6), record("c", 0, 7)];
+        let messages = keyed(&messages).with_target("users");
+        let newer = NewerRecords::new(&messages, "users", SupersededBy::AnyRecord);
+        let records = [record("a", 0, 4), record("b", 0, 6), record("c", 0, 8)];
+        assert_eq!(search(newer, &messages, &records), ["7", ""]);
+    }
+
+    /// Returns the ranges of the superseded and of the updated dead letters.
+    fn search(
+        mut newer: NewerRecords,
+        messages: &KeyedMessages,
+        records: &[Record],
+    ) -> [String; 2] {
+        for record in records {
+            let at = Position {
+                topic: "any",
+                id: TopicId::nil(),
+                partition: record.partition,
+                offset: record.offset,
+            };
+            newer.add(record, at, None);
+        }
+        let mut superseded = Superseded::default();
+        newer.report(messages, &mut superseded);
+        [superseded.dead_letters, superseded.updated]
+            .map(|mut sets| sets.partition_mut(0).to_ranges())
+    }
+
+    #[test]
+    fn unrequested_check_reads_only_compacted_targets() {
         let orders = BTreeSet::from(["orders".to_owned()]);
         let none = BTreeSet::new();
         for (policy, search, is_read) in [
-            ("compact", NewerRecordSearch::Quick(&orders), true),
-            ("compact", NewerRecordSearch::Quick(&none), false),
-            ("delete", NewerRecordSearch::Automatic(&orders), false),
+            ("compact", NewerRecordSearch::Stateful(&orders), true),
+            ("compact", NewerRecordSearch::Stateful(&none), false),
+            ("delete", NewerRecordSearch::Stateful(&orders), false),
             ("delete", NewerRecordSearch::Full, true),
         ] {
             let topic = fixtures::topic_info("orders", 0..100, &[("cleanup.policy", policy)]);
@@ -584,14 +587,6 @@ mod tests {
                 is_read,
                 "{policy}"
             );
-        }
-        let messages = keyed(&[record("a", 0, 7)]);
-        for (end, fits) in [(100, true), (1_000_000, false)] {
-            let topic = fixtures::topic_info("orders", 0..end, &[]);
-            let mut newer = NewerRecords::new(&messages, "orders", SupersededBy::AnyRecord);
-            let mut budget = MAX_RECORDS;
-            assert_eq!(newer.limit_to(&mut budget, &messages, &topic), fits);
-            assert_eq!(newer.unread(&topic).is_empty(), !fits);
         }
     }
 

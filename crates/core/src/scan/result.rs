@@ -20,6 +20,7 @@ use super::republished::Republished;
 use super::select::Filter;
 use super::select::misses::Misses;
 use crate::api::{FilterReport, Reopening};
+use crate::format::Format;
 use crate::kafka::offset_set::{OffsetSet, PartitionSets};
 use crate::kafka::{Coordinates, TopicPartition};
 use crate::ledger::dead_letter::{Cause, DeadLetter, Source, Suspicion};
@@ -151,8 +152,6 @@ pub struct PayloadSources {
     pub embedded_only: u64,
     /// The dead letters of the `embedded_only` messages.
     pub embedded: PartitionSets,
-    /// The `embedded_only` messages by source topic.
-    pub embedded_by_topic: BTreeMap<String, u64>,
     pub inexact: PartitionSets,
     pub null_copies: PartitionSets,
     /// Messages with neither an original record nor an embedded payload.
@@ -315,6 +314,17 @@ impl ScanResult {
         }
     }
 
+    /// Returns the selected messages that would be sent from a copy that is trusted, although it
+    /// lacks the original's headers. A broker's copy never has them.
+    pub fn without_headers(&self, format: &Format) -> PartitionSets {
+        let mut copies = PartitionSets::new();
+        if format.name().is_none() || format.loses_headers() {
+            copies.add(&self.payloads.embedded);
+            copies.add(&self.without_source);
+        }
+        copies
+    }
+
     /// Counts the originals that were found by value, and have not been deleted since.
     pub fn readable_originals(&self) -> u64 {
         self.originals
@@ -422,11 +432,6 @@ impl ScanResult {
             (PayloadSource::Embedded, replaced) => {
                 self.payloads.embedded_only += 1;
                 insert(&mut self.payloads.embedded, dead_letter);
-                *self
-                    .payloads
-                    .embedded_by_topic
-                    .entry(dead_letter.source.stored_at().topic.clone())
-                    .or_default() += 1;
                 if replaced {
                     insert(&mut self.positions.replaced_with_embedded, dead_letter);
                 }

@@ -8,6 +8,7 @@ use super::object::{has_started, name, reason_of};
 use crate::api::outcome::Reason;
 use crate::api::{
     Action, DLQReplay, DLQReplaySpec, DlqRef, OnInterruption, OnUnsendable, Partitioning,
+    ProblemKind,
 };
 use crate::engine::accounting::Account;
 use crate::engine::canary::Policy;
@@ -28,6 +29,7 @@ use crate::queue::Queue;
 use crate::queue::handle::QueueHandle;
 use crate::queue::routing::Routing;
 use crate::queue::topics::TopicInfo;
+use crate::scan::newer_records::applies_tombstones;
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
@@ -316,6 +318,11 @@ async fn job(
         policy,
         consumer_wait: ConsumerWait::from_spec(&spec.canary),
         lineage: inputs.lineage,
+        checks_newer_records: checks_newer_records(queue, spec, &start),
+        skips_superseded: spec
+            .selection
+            .as_ref()
+            .is_some_and(|selection| selection.skip_superseded),
         start,
         is_started: inputs.is_resumed,
         is_cancelled: inputs.is_cancelled,
@@ -327,6 +334,15 @@ async fn job(
             .as_ref()
             .is_some_and(|selection| selection.may_resend()),
     })
+}
+
+/// A replay can be paused for hours, so what its preview found may be out of date.
+fn checks_newer_records(queue: &Queue, spec: &DLQReplaySpec, start: &Start) -> bool {
+    // Behind a replay topic, only the source shows whether the group keeps state.
+    let may_hold_state = start.has_compacted_target
+        || !start.destination.replay_topics.is_empty()
+        || applies_tombstones(&queue.format);
+    start.automatic || (may_hold_state && !spec.allows(ProblemKind::NewerRecordSameKey))
 }
 
 fn route(

@@ -42,6 +42,7 @@ enum Confirmation {
     Confirmed {
         preview: Box<DLQReplay>,
         token: String,
+        overrides: Overrides,
     },
     /// Another preview takes this one's place.
     Revised {
@@ -97,8 +98,12 @@ impl<'a> Launch<'a> {
                 _ => object = cluster.release(object).await?,
             }
             match confirmation? {
-                Confirmation::Confirmed { preview, token } => {
-                    return self.start(&preview, &token, &interrupt).await;
+                Confirmation::Confirmed {
+                    preview,
+                    token,
+                    overrides,
+                } => {
+                    return self.start(&preview, &token, &overrides, &interrupt).await;
                 }
                 Confirmation::Declined => return report_aborted(),
                 Confirmation::NotStartable(exit) => return Ok(exit),
@@ -189,8 +194,15 @@ impl<'a> Launch<'a> {
                 .print_object(&page, earlier)
                 .map(|()| Confirmation::NotStartable(Exit::Success));
         }
+        // If only some messages are blocked, a person is asked about the others.
+        let others = match preview::startable(&ready) {
+            Some(shown) if stop_if_blocked && self.is_dialog() => {
+                problems::unblocked_messages(shown)
+            }
+            _ => None,
+        };
         let Some(shown) = preview::startable(&ready)
-            .filter(|shown| !(stop_if_blocked && status::is_blocked(shown)))
+            .filter(|shown| others.is_some() || !(stop_if_blocked && status::is_blocked(shown)))
         else {
             let page = self.describe(&ready).await?;
             return printer
@@ -198,8 +210,11 @@ impl<'a> Launch<'a> {
                 .map(|()| Confirmation::NotStartable(Exit::for_replay(&ready)));
         };
 
-        let offers_causes =
-            self.is_dialog() && self.owns_preview && wider.is_none() && shown.messages > 1;
+        let offers_causes = self.is_dialog()
+            && self.owns_preview
+            && wider.is_none()
+            && others.is_none()
+            && shown.messages > 1;
         let causes = if offers_causes {
             causes::read(cluster, &ready).await?
         } else {
@@ -228,11 +243,18 @@ impl<'a> Launch<'a> {
         let stream = prompt_stream(self.session, self.script);
         stream.show(&page)?;
         let token = self.token.unwrap_or(&shown.token).to_owned();
+        let overrides = Overrides {
+            skip_unsendable: self.overrides.skip_unsendable || others.is_some(),
+            ..self.overrides.clone()
+        };
         cluster
-            .dry_run_start(&ready, &token, self.operation, &self.overrides)
+            .dry_run_start(&ready, &token, self.operation, &overrides)
             .await?;
 
-        let question = preview::confirmation_prompt(&ready.spec, shown, self.operation);
+        let question = match others {
+            Some(others) => preview::others_prompt(&ready.spec, shown, others),
+            None => preview::confirmation_prompt(&ready.spec, shown, self.operation),
+        };
         if !self.script.yes {
             match causes::ask(stream, &question, &ready, causes.as_ref()).await? {
                 Answer::All => {}
@@ -253,6 +275,7 @@ impl<'a> Launch<'a> {
         Ok(Confirmation::Confirmed {
             preview: ready.into(),
             token,
+            overrides,
         })
     }
 
@@ -294,6 +317,7 @@ impl<'a> Launch<'a> {
         &self,
         preview: &DLQReplay,
         token: &str,
+        overrides: &Overrides,
         interrupt: &Interrupt,
     ) -> Result<Exit, Failure> {
         let needs_approval = self
@@ -306,7 +330,7 @@ impl<'a> Launch<'a> {
         let started = self
             .session
             .cluster
-            .start(preview, token, self.operation, &self.overrides)
+            .start(preview, token, self.operation, overrides)
             .await?;
         // A replay that waits for approval has not started, and the watch ends as soon as it says
         // so.

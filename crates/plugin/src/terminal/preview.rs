@@ -320,18 +320,24 @@ pub fn tolerance_clause(spec: &DLQReplaySpec) -> String {
     }
 }
 
+fn target_names(preview: &Preview) -> String {
+    Vec::from_iter(preview.targets.iter().map(|target| target.topic.as_str())).join(", ")
+}
+
+/// Asks about the `others` that remain without the blocked messages.
+pub fn others_prompt(spec: &DLQReplaySpec, preview: &Preview, others: i64) -> String {
+    let others = pluralize(others, &format!("<message|{} messages>", number(others)));
+    let (topics, unless) = (target_names(preview), tolerance_clause(spec));
+    format!("Send the other {others} to {topics}{unless}?")
+}
+
 pub fn confirmation_prompt(
     spec: &DLQReplaySpec,
     preview: &Preview,
     operation: Operation,
 ) -> String {
     let messages = counted(preview.messages, "message");
-    let topics = preview
-        .targets
-        .iter()
-        .map(|target| target.topic.as_str())
-        .collect::<Vec<_>>()
-        .join(", ");
+    let topics = target_names(preview);
     let has_superseded = preview
         .problems
         .iter()

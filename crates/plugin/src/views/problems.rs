@@ -53,8 +53,10 @@ pub fn of_preview(preview: &Preview) -> impl Iterator<Item = ProblemView<'_>> {
         .filter(|problem| !problem.is(ProblemKind::ReceivedSince))
         .map(|problem| {
             let mut view = ProblemView::new(problem);
-            if problem.messages >= preview.messages {
-                // Excluding them would leave nothing.
+            // Excluding them would leave nothing, or do what skipping them does with one flag.
+            let is_allowable =
+                ProblemKind::named(problem.name()).is_some_and(ProblemKind::is_allowable);
+            if problem.messages >= preview.messages || (is_allowable && can_be_skipped(problem)) {
                 view.remedies.retain(|remedy| {
                     remedy
                         .settings
@@ -64,6 +66,27 @@ pub fn of_preview(preview: &Preview) -> impl Iterator<Item = ProblemView<'_>> {
             }
             view
         })
+}
+
+fn can_be_skipped(problem: &Problem) -> bool {
+    let mut settings = problem.remedies.iter().flat_map(|remedy| &remedy.settings);
+    settings.any(|setting| setting.field == SpecField::OnUnsendable)
+}
+
+/// Returns how many messages a blocked replay would send if it skipped the blocked ones, or `None`
+/// if that would not unblock it.
+pub fn unblocked_messages(preview: &Preview) -> Option<i64> {
+    let mut blockers = preview
+        .problems
+        .iter()
+        .filter(|problem| problem.blocking)
+        .peekable();
+    blockers.peek()?;
+    if blockers.all(can_be_skipped) {
+        preview.sendable
+    } else {
+        None
+    }
 }
 
 /// Says how recently the selected messages failed, if that was just before the preview. Only their

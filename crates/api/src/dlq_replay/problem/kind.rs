@@ -202,11 +202,12 @@ problems! {
 
     // Messages that a user may send, but an automatic replay does not.
 
-    NewerRecordSameKey: Messages, Warns, Holds,
+    NewerRecordSameKey: Messages, Guards, Holds,
+        remedies: [Manual("dismiss <it|them>, unless the older value is the right one")],
         held: COULD_UNDO;
     Superseded: Messages, Warns, Holds,
         held: COULD_UNDO;
-    LedgerWasLost: Messages, Warns, Holds,
+    LedgerWasLost: Messages, Guards, Holds,
         remedies: [Manual("check the application, and dismiss what it has processed"), Exclude],
         held: "<it|they> failed before the ledger was lost, and may have been handled already";
     /// The ledger is gone, and the user has not accepted the loss yet.
@@ -218,15 +219,17 @@ problems! {
     Reopened: Messages, Warns, Holds,
         remedies: [Exclude],
         held: "<it was|they were> dismissed and reopened, and may have been handled already";
-    EditUnfinished: Messages, Warns, Holds,
+    EditUnfinished: Messages, Guards, Holds,
+        remedies: [Manual("to keep the edit, continue that replay instead"), Exclude],
         held: "a replay was to send <it|them> with an edit";
-    HeadersLost: Messages, Warns, Holds,
+    HeadersLost: Messages, Guards, Holds,
         held: "<it|they> would be sent without <its|their> headers";
     OriginalNotFound: Messages, Warns, Holds;
     PositionsDiffer: Messages, Warns, Holds;
     Tombstones: Messages, Guards, Holds,
-        remedies: [Exclude];
+        remedies: [Manual("have the producer send <it|them> again"), Exclude];
     AbortedOriginal: Messages, Guards, Holds,
+        remedies: [Manual("dismiss <it|them>"), Exclude],
         held: "<its|their> transaction was aborted";
     NoLiveConsumers: Messages, Warns, Waits;
     KeyOrder: Messages, Warns, Waits;
@@ -249,7 +252,7 @@ problems! {
     ClusterNotReady: Replay, Blocks, Waits;
     NotFenceable: Replay, Blocks, Waits;
     /// Not every message could be checked for a newer record.
-    NewerRecordsUnknown: Replay, Blocks, Waits;
+    NewerRecordsUnknown: Replay, Guards, Waits;
     /// Not every message could be checked for a later copy.
     RepublishedUnknown: Replay, Blocks, Waits;
     /// The target would reject the original timestamps, or could delete the records unread.

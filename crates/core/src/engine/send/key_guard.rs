@@ -1,9 +1,9 @@
 //! Checks the keys of each batch, so that no message overtakes an earlier one with its key.
 //!
 //! Say that a crash has left an order uncertain. The run goes on without it, and so must leave out
-//! that order's cancellation too. An automatic run also leaves out a message if its key has got a
-//! newer record since the preview, or if an earlier message with its key has returned. The next
-//! run's preview then holds or postpones it.
+//! that order's cancellation too. A run also leaves out a message if its key has got a newer
+//! record since the preview, and an automatic one if an earlier message with its key has returned.
+//! The message stays open, and the next preview reports it.
 //!
 //! Everything here is read again from Kafka, so a new owner makes the same checks.
 
@@ -30,7 +30,7 @@ const KEYS_PER_FETCH: usize = 10_000;
 
 #[derive(Default)]
 pub struct KeyGuard {
-    /// `None` until the first batch of an automatic run.
+    /// `None` until the first batch of a run that checks for newer records.
     stateful: Option<StatefulTargets>,
     superseded: Superseded,
     returned: MessageKeys,
@@ -89,19 +89,24 @@ impl KeyGuard {
         self.uncertain
             .add(job, &account.uncertain, progress)
             .await?;
-        if !job.start.automatic {
+        if job.start.automatic {
+            self.returned
+                .add(job, account.returned_offsets(), progress)
+                .await?;
+        }
+        if !job.checks_newer_records {
             return Ok(());
         }
 
-        self.returned
-            .add(job, account.returned_offsets(), progress)
-            .await?;
         let stateful = match &mut self.stateful {
             Some(stateful) => stateful,
             None => self
                 .stateful
                 .insert(StatefulTargets::read(job, account.remaining(), progress).await?),
         };
+        if stateful.by_topic.is_empty() {
+            return Ok(());
+        }
         let names = stateful.by_topic.keys().cloned().collect();
         for (name, topic) in look_up(&job.queue.admin, &names).await.map_err(Box::new)? {
             let Some(newer) = stateful.by_topic.get_mut(&name) else {
@@ -116,6 +121,12 @@ impl KeyGuard {
             newer.report(&stateful.messages, &mut self.superseded);
         }
         Ok(())
+    }
+
+    /// Whether [`Self::refresh`] has to read the targets before each batch.
+    pub fn follows_targets(&self) -> bool {
+        let stateful = self.stateful.as_ref();
+        stateful.is_some_and(|stateful| !stateful.by_topic.is_empty())
     }
 
     /// Whether every message of the batch has to wait for one that has returned.
@@ -175,6 +186,7 @@ impl StatefulTargets {
         }
         for (name, (topic, rule)) in targets {
             let mut newer = NewerRecords::new(&stateful.messages, &name, rule);
+            newer.counts_selected = job.start.automatic || !job.skips_superseded;
             newer.own_replay = Some(job.route.provenance.replay.clone());
             newer
                 .seek(&job.queue.admin, &stateful.messages, &topic)

@@ -59,7 +59,7 @@ pub fn observed(selected: &[(&str, Range<i64>)]) -> PreviewObservation {
         superseded: Default::default(),
         attempts: None,
         topics,
-        required_headers: BTreeMap::new(),
+        source_headers: BTreeMap::new(),
         readers: Vec::new(),
         dormant: [].into(),
         groups: BTreeMap::from([("orders".into(), group)]),

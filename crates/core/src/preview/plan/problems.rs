@@ -5,9 +5,11 @@ mod applications;
 mod automatic;
 mod edits;
 mod groups;
+mod headers;
 mod held_back;
 mod history;
 mod messages;
+mod newer_records;
 mod originals;
 mod partitioning;
 mod positions;
@@ -61,21 +63,22 @@ const RULES: &[Rule] = &[
     edits::edit_erases,
     edits::remainder_has_other_edit,
     edits::other_version_sent,
-    warnings::newer_record_same_key,
-    warnings::superseded,
-    safety::originals_gone,
+    newer_records::same_key,
+    newer_records::compacted_away,
+    newer_records::untraceable,
+    newer_records::updated,
     warnings::ledger_was_lost,
     warnings::received_since,
     history::predates_queue,
     history::reopened,
     originals::not_found,
     applications::null_copies,
-    warnings::headers_lost,
+    headers::headers_lost,
     positions::positions_differ,
     warnings::aborted_original,
     edits::edit_unfinished,
     groups::no_live_consumers,
-    safety::newer_records_unknown,
+    newer_records::unknown,
     held_back::held_back,
     history::republished,
 ];

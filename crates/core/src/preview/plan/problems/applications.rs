@@ -106,7 +106,8 @@ pub(super) fn null_copies(input: &RuleInput<'_>) -> Vec<Finding> {
             )
         },
     );
-    Vec::from_iter(found)
+    let is_harmless = input.is_scratch_copy() && !input.has_compacted_target();
+    Vec::from_iter(found.map(|found| found.only_warn_if(is_harmless)))
 }
 
 pub(super) fn internal_topic(input: &RuleInput<'_>) -> Vec<Finding> {

@@ -176,7 +176,7 @@ pub(super) fn edited_before(input: &RuleInput<'_>) -> Vec<Finding> {
     sent_with_other_edit(count, &message)
 }
 
-/// Warns a user who replays, without any edit, what an edited replay left unsent.
+/// Stops a user who replays, without any edit, what an edited replay left unsent.
 pub(super) fn edit_unfinished(input: &RuleInput<'_>) -> Vec<Finding> {
     let spec = input.request.spec;
     let is_remainder = spec
@@ -199,11 +199,11 @@ pub(super) fn edit_unfinished(input: &RuleInput<'_>) -> Vec<Finding> {
         let found = Finding::if_any(ProblemKind::EditUnfinished, &unsent, |count| {
             format!(
                 "{} was to send {count} of these messages with an edit, and this replay sends \
-                 <it|them> unedited; to keep the edit, continue that replay instead",
+                 <it|them> unedited",
                 start.name
             )
         });
-        problems.extend(found);
+        problems.extend(found.map(|found| found.only_warn_if(input.is_scratch_copy())));
     }
     problems
 }

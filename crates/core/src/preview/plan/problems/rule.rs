@@ -7,6 +7,7 @@ use crate::kafka::offset_set::PartitionSets;
 use crate::preview::observe::PreviewObservation;
 use crate::preview::plan::input::PreviewRequest;
 use crate::queue::routing::Routing;
+use crate::queue::topics::TopicInfo;
 use crate::scan::select::exclusion;
 use crate::signed;
 
@@ -30,6 +31,16 @@ impl RuleInput<'_> {
             || (self.observed.readers.iter())
                 .any(|reader| reader.group == group && reader.topics.contains(target));
         !is_read && !self.observed.is_source(target)
+    }
+
+    pub fn is_compacted(&self, topic: &str) -> bool {
+        let info = self.observed.topics.get(topic);
+        info.is_some_and(TopicInfo::is_compacted)
+    }
+
+    pub fn has_compacted_target(&self) -> bool {
+        let mut targets = self.targets.iter();
+        targets.any(|target| self.is_compacted(&target.topic))
     }
 
     /// Whether the user has asked for messages that may have been processed already.

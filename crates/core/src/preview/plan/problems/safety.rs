@@ -1,13 +1,11 @@
 //! Problems with the cluster, the ledger or the target that make any replay unsafe.
 
-use super::messages::dead_letters_from;
-use super::rule::{Finding, RuleInput, intersection};
+use super::rule::{Finding, RuleInput};
 use crate::api::ProblemKind;
 use crate::ledger::Ledger;
 use crate::preview::plan::input::target_topic;
 use crate::queue::internal_topics::UncreatableTopic;
 use crate::queue::replayable::{TOO_OLD, Verification};
-use crate::scan::newer_records::MAX_MESSAGES;
 
 /// Consumers of a dead-letter topic would mistake replayed records for dead letters written by the
 /// broker.
@@ -116,49 +114,4 @@ pub(super) fn not_fenceable(input: &RuleInput<'_>) -> Vec<Finding> {
         input.observed.scan.messages,
         message,
     )]
-}
-
-/// Blocks a replay that promises to leave superseded messages out, if not all could be checked.
-pub(super) fn newer_records_unknown(input: &RuleInput<'_>) -> Vec<Finding> {
-    let skips = input
-        .request
-        .spec
-        .selection
-        .as_ref()
-        .is_some_and(|selection| selection.skip_superseded);
-    if !input.observed.superseded.is_incomplete || !(skips || input.request.is_automatic) {
-        return Vec::new();
-    }
-    let message = format!(
-        "skipping superseded messages cannot check every message: it needs Read on the source \
-         topics, and at most {MAX_MESSAGES} matching messages. Grant that, or narrow the \
-         selection by source partition or time"
-    );
-    vec![Finding::new(ProblemKind::NewerRecordsUnknown, 0, message)]
-}
-
-/// A tombstone removes the original and later disappears itself, so only a user can tell whether
-/// the copy is stale.
-pub(super) fn originals_gone(input: &RuleInput<'_>) -> Vec<Finding> {
-    if !input.request.is_automatic {
-        return Vec::new();
-    }
-    let topics = &input.observed.topics;
-    let compacted = dead_letters_from(input, |source| {
-        topics
-            .get(&source.topic)
-            .is_some_and(|topic| topic.is_compacted())
-    });
-    let mut gone = intersection(&compacted, &input.observed.scan.payloads.embedded);
-    gone.subtract(&input.observed.superseded.dead_letters);
-    Vec::from_iter(Finding::if_any(
-        ProblemKind::NewerRecordSameKey,
-        &gone,
-        |count| {
-            format!(
-                "{count} <message is|messages are> no longer in <its|their> compacted topic, so \
-                 <its key|their keys> may have been updated or deleted"
-            )
-        },
-    ))
 }

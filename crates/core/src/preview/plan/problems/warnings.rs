@@ -1,4 +1,4 @@
-//! Warnings, which do not block a replay. Only `original_timestamps` can also block.
+//! Problems that a user may accept: warnings, and a few that block unless they are allowed.
 
 use super::applications::wait_for;
 use super::groups::age_when_sent;
@@ -7,7 +7,6 @@ use crate::api::text::pluralize;
 use crate::api::{Canary, ProblemKind, Remedy, SpecField, Target};
 use crate::engine::canary::Policy;
 use crate::kafka::offset_set::{PartitionSets, parse_ranges};
-use crate::preview::observe::RequiredHeaders;
 use crate::queue::topics::{TIMESTAMP_TYPE, TopicInfo};
 use crate::scan::select::Filter;
 
@@ -92,7 +91,8 @@ pub(super) fn ledger_was_lost(input: &RuleInput<'_>) -> Vec<Finding> {
              dismissed already. One that had returned from a replay counts once for each failure"
         )
     });
-    Vec::from_iter(found)
+    let is_harmless = input.is_scratch_copy() || input.accepts_duplicates();
+    Vec::from_iter(found.map(|found| found.only_warn_if(is_harmless)))
 }
 
 /// A mistyped offset would send the very message that the user meant to exclude. An open-ended
@@ -167,53 +167,6 @@ pub(super) fn source_address_unmatched(input: &RuleInput<'_>) -> Vec<Finding> {
         ));
     }
     problems
-}
-
-pub(super) fn headers_lost(input: &RuleInput<'_>) -> Vec<Finding> {
-    let scan = &input.observed.scan;
-    if input.observed.application.is_some() {
-        return Vec::new();
-    }
-    if_any(scan.payloads.embedded.count(), |embedded| {
-        let replaced = match scan.positions.replaced_with_embedded.count() {
-            0 => String::new(),
-            replaced => format!("; for {replaced} of them, the topic was recreated"),
-        };
-        let message = format!(
-            "{embedded} <message is|messages are> no longer in <its|their> source topic and would \
-             be sent from the payload embedded in the dead letter, without <its|their> \
-             headers{replaced}"
-        );
-        Finding::of_messages(
-            ProblemKind::HeadersLost,
-            scan.payloads.embedded.clone(),
-            pluralize(embedded, &message) + &unreadable_without_headers(input),
-        )
-    })
-}
-
-fn unreadable_without_headers(input: &RuleInput<'_>) -> String {
-    let observed = input.observed;
-    let sentence = |(topic, required): (&String, &RequiredHeaders)| {
-        let count = observed
-            .scan
-            .payloads
-            .embedded_by_topic
-            .get(topic)
-            .copied()
-            .unwrap_or_default();
-        let content = match required {
-            RequiredHeaders::SchemaId => "schema ID",
-            RequiredHeaders::CloudEvents => "CloudEvents attributes",
-        };
-        let message = format!(
-            ". The records of {topic} keep their {content} in headers, so its consumers will not \
-             be able to read <this message|these {count} messages>: exclude <it|them>, or have \
-             the producer send <it|them> again"
-        );
-        pluralize(count, &message)
-    };
-    observed.required_headers.iter().map(sentence).collect()
 }
 
 pub(super) fn payload_expires_soon(input: &RuleInput<'_>) -> Vec<Finding> {
@@ -370,18 +323,6 @@ fn old_records_problem(
     Some((ProblemKind::TimestampsTooOld, message))
 }
 
-pub(super) fn superseded(input: &RuleInput<'_>) -> Vec<Finding> {
-    let dead_letters = &input.observed.scan.payloads.compacted_away;
-    let found = Finding::if_any(ProblemKind::Superseded, dead_letters, |count| {
-        format!(
-            "{count} <message is|messages are> superseded: compaction removed <it|them> because \
-             <a newer record has the same key|newer records have the same keys>. <It is|They are> \
-             skipped, and stay<s|> open until you dismiss <it|them>"
-        )
-    });
-    Vec::from_iter(found)
-}
-
 pub(super) fn timestamps_implausible(input: &RuleInput<'_>) -> Vec<Finding> {
     if_any(input.observed.scan.records.implausible, |count| {
         let message = format!(
@@ -397,82 +338,13 @@ pub(super) fn timestamps_implausible(input: &RuleInput<'_>) -> Vec<Finding> {
     })
 }
 
-pub(super) fn newer_record_same_key(input: &RuleInput<'_>) -> Vec<Finding> {
-    let superseded = &input.observed.superseded;
-    let skips = input
-        .request
-        .spec
-        .selection
-        .as_ref()
-        .is_some_and(|selection| selection.skip_superseded);
-    if_any(superseded.dead_letters.count(), |count| {
-        let mut names: Vec<_> = superseded
-            .examples
-            .iter()
-            .map(ToString::to_string)
-            .collect();
-        if count > names.len() as u64 {
-            names.push("...".into());
-        }
-        let found = format!(
-            "{count} <message has|messages have> a newer record with the same key ({})",
-            names.join(", ")
-        );
-        if skips {
-            let message = format!(
-                "{found}. <It is|They are> left out, and stay<s|> open until you dismiss <it|them>"
-            );
-            return Finding::of_messages(
-                ProblemKind::Superseded,
-                superseded.dead_letters.clone(),
-                pluralize(count, &message),
-            );
-        }
-        let mut topics = superseded
-            .examples
-            .iter()
-            .filter_map(|example| input.observed.topics.get(&example.topic));
-        let cause = if topics.all(TopicInfo::is_compacted) {
-            format!(
-                "{found}. The source topic is compacted, so a replayed record would overwrite the \
-                 newer value, or bring back a deleted key"
-            )
-        } else if input.request.is_automatic {
-            format!(
-                "{found}. A tombstone has deleted the key since, so a replayed record would bring \
-                 it back"
-            )
-        } else {
-            format!(
-                "{found}. If the application keeps one row for each key, a replayed record would \
-                 revert it, or bring back one that a tombstone has deleted"
-            )
-        };
-        let found = Finding::of_messages(
-            ProblemKind::NewerRecordSameKey,
-            superseded.dead_letters.clone(),
-            pluralize(count, &cause),
-        );
-        if input.request.is_automatic {
-            return found.with_remedy(Remedy::manual(
-                "dismiss <it|them>, unless the older value is the right one",
-            ));
-        }
-        found.with_remedy(Remedy::set(
-            "leave out superseded messages",
-            [SpecField::SkipSuperseded.to(true)],
-        ))
-    })
-}
-
 pub(super) fn aborted_original(input: &RuleInput<'_>) -> Vec<Finding> {
     let dead_letters = &input.observed.scan.records.aborted;
     let found = Finding::if_any(ProblemKind::AbortedOriginal, dead_letters, |count| {
         format!(
             "{count} <message is from an aborted transaction|messages are from aborted \
-             transactions>, so consumers with read_committed were never meant to see <it|them>; \
-             exclude <it|them> unless you are sure"
+             transactions>, so consumers with read_committed were never meant to see <it|them>"
         )
     });
-    Vec::from_iter(found)
+    Vec::from_iter(found.map(|found| found.only_warn_if(input.is_scratch_copy())))
 }
