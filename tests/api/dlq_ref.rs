@@ -43,7 +43,7 @@ async fn kind_must_be_a_kind_of_queue() {
 #[tokio::test]
 async fn kind_and_consent_are_immutable() {
     let consent = |value: bool| json!({"allowInexactCopies": value});
-    let started = |value: bool| json!({"action": "Replay", "allowInexactCopies": value});
+    let started = |value: bool| json!({"action": "Replay", "previewToken": "pv1-0123456789abcdef", "allowInexactCopies": value});
     let rows = vec![
         (
             "add a kind",

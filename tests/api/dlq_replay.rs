@@ -540,7 +540,7 @@ async fn immutable_fields_cannot_change() {
         (
             "add a reason at the start",
             preview.clone(),
-            json!({"reason": "a", "action": "Replay"}),
+            json!({"reason": "a", "action": "Replay", "previewToken": TOKEN}),
             ACCEPTED,
         ),
         (
@@ -622,7 +622,18 @@ async fn immutable_fields_cannot_change() {
             ACCEPTED,
         ),
         // These fields can change until action is Replay or Dismiss.
-        ("replay", preview.clone(), replay.clone(), ACCEPTED),
+        (
+            "replay without a token",
+            preview.clone(),
+            replay.clone(),
+            "requires its token",
+        ),
+        (
+            "dismiss without a token",
+            preview.clone(),
+            json!({"action": "Dismiss"}),
+            "requires its token",
+        ),
         (
             "replay with a token",
             preview.clone(),
@@ -632,7 +643,7 @@ async fn immutable_fields_cannot_change() {
         (
             "dismiss",
             preview.clone(),
-            json!({"action": "Dismiss"}),
+            json!({"action": "Dismiss", "previewToken": TOKEN}),
             ACCEPTED,
         ),
         (
@@ -686,7 +697,7 @@ async fn immutable_fields_cannot_change() {
         (
             "other readers as the replay starts",
             preview.clone(),
-            json!({"action": "Replay", "allowOtherReaders": ["a"]}),
+            json!({"action": "Replay", "previewToken": TOKEN, "allowOtherReaders": ["a"]}),
             ACCEPTED,
         ),
         (
@@ -794,7 +805,10 @@ async fn replay_with_large_selection_can_be_suspended() {
     objects
         .apply(
             "large",
-            &merge_patch(&spec, json!({"suspend": true, "action": "Replay"})),
+            &merge_patch(
+                &spec,
+                json!({"suspend": true, "action": "Replay", "previewToken": TOKEN}),
+            ),
         )
         .await
         .expect("suspend the replay");

@@ -1,7 +1,7 @@
 //! Validation and immutability of `spec.edit` on a real API server.
 
 use crate::support::Cluster;
-use crate::support::apply::{ACCEPTED, Objects};
+use crate::support::apply::{ACCEPTED, Objects, merge_patch};
 use redrive::api::DLQReplay;
 use serde_json::{Value, json};
 
@@ -15,6 +15,7 @@ async fn edit_is_valid_immutable_and_never_ignored() {
     let cluster = Cluster::shared().await;
     cluster.create_namespace("api-edit").await;
     let objects = Objects::new::<DLQReplay>(cluster.client().await, "api-edit");
+    let start = json!({"action": "Replay", "previewToken": "pv1-0123456789abcdef"});
     let edit = |edit: Value| json!({"edit": edit});
     let creates = vec![
         (
@@ -44,7 +45,7 @@ async fn edit_is_valid_immutable_and_never_ignored() {
             spec("Preview"),
             "edit cannot change",
         ),
-        ("start", json!({}), json!({"action": "Replay"}), ACCEPTED),
+        ("start", json!({}), start.clone(), ACCEPTED),
     ];
     objects.check_updates(&spec("Preview"), updates).await;
 
@@ -74,7 +75,7 @@ async fn edit_is_valid_immutable_and_never_ignored() {
         .expect("the plugin needs this preview to notice");
     assert!(
         objects
-            .apply("previewed", &spec("Replay"))
+            .apply("previewed", &merge_patch(&spec("Preview"), start))
             .await
             .is_err_and(|error| error.contains(IGNORED))
     );

@@ -176,6 +176,7 @@ impl RbacFixture {
         let time = "2026-01-01T00:00:00Z";
         let mut preview = json!({
             "token": token, "takenAt": time, "evaluationTime": time, "summary": "s", "messages": 1, "entries": 1,
+            "selectionVersion": redrive::api::SELECTION_VERSION,
         });
         if let Some(quotes) = quotes {
             preview["quotes"] = quotes.into();
@@ -417,12 +418,24 @@ async fn check_edits(fixture: &RbacFixture) {
             .patch_replay(user, "edited", json!({"spec": spec}))
             .await
     };
+    let token = "pv1-44444444444444444444";
+    assert_allowed(
+        "preview",
+        fixture.write_preview(OPERATOR, "edited", token, None).await,
+    );
     assert_denied(
         "start",
-        patch("replayer", json!({"action": "Replay", "suspend": true})).await,
+        patch(
+            "replayer",
+            json!({"action": "Replay", "previewToken": token, "suspend": true}),
+        )
+        .await,
         NEEDS_EDIT,
     );
-    assert_allowed("start", patch("editor", json!({"action": "Replay"})).await);
+    assert_allowed(
+        "start",
+        patch("editor", json!({"action": "Replay", "previewToken": token})).await,
+    );
     assert_allowed("pause", patch("replayer", json!({"suspend": true})).await);
     assert_denied(
         "resume",
@@ -890,6 +903,16 @@ async fn chart_roles_grant_the_expected_verbs() {
             |allowed| *allowed == expected,
         )
         .await;
+    }
+    // Their specs can quote keys and header values.
+    for resource in ["dlqreplays", "dlqqueries"] {
+        for (role, expected) in [("view", false), ("edit", false), ("admin", true)] {
+            let user = format!("builtin-{role}");
+            for verb in ["get", "list", "watch"] {
+                let allowed = is_allowed(&cluster, &user, verb, resource).await;
+                assert_eq!(allowed, expected, "{role}: {verb} {resource}");
+            }
+        }
     }
     let create = async |user: &str, action: &str| {
         let object = json!({

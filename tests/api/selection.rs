@@ -62,7 +62,9 @@ async fn only_a_preview_that_applied_the_filters_can_be_started() {
             .apply_status(name, &status)
             .await
             .expect("a valid status");
-        match objects.apply(name, &spec("Replay")).await {
+        let mut started = spec("Replay");
+        started["previewToken"] = status["preview"]["token"].clone();
+        match objects.apply(name, &started).await {
             Ok(_) => assert!(can_start, "{name} was started"),
             Err(error) => assert!(
                 !can_start && error.contains("ignores part of this spec"),

@@ -68,6 +68,18 @@ pub fn sort_problems(replay: &mut Value) {
     }
 }
 
+/// This command of plugin.tsv started a blocked preview, which ended it. Now it leaves the preview
+/// as it is, and exits as `preview` did.
+pub const START_OF_BLOCKED_PREVIEW: &str = "start {replay} --yes";
+
+pub fn current_plugin_row(mut row: Vec<String>) -> Vec<String> {
+    if row[0] == START_OF_BLOCKED_PREVIEW {
+        row[1] = "4".into();
+        row[3] = row[3].replace("Blocked", "AwaitingReplay");
+    }
+    row
+}
+
 /// Whether this leaf of plugin-output.json is gone. New previews have no `subtype`, and `create`
 /// sets a share group's isolation level only with `--read-committed`.
 pub fn is_removed_leaf(leaf: &str) -> bool {

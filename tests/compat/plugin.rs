@@ -1,7 +1,9 @@
 //! Runs the plugin session recorded in plugin.tsv, and compares exit codes, reasons and the shape
 //! of the JSON output.
 
-use super::breaks::{current_problem_name, is_removed_leaf};
+use super::breaks::{
+    START_OF_BLOCKED_PREVIEW, current_plugin_row, current_problem_name, is_removed_leaf,
+};
 use super::queue::Queue;
 use super::{CONSUMER_GROUP_4FB64C40, R4FB64C40, Release};
 use crate::support::{Cluster, Scenario, WAIT_TIMEOUT, until};
@@ -137,6 +139,7 @@ fn lacks_cause(list: &Value) -> bool {
 async fn assert_commands_match(release: Release, queue: &Queue, mut session: Session) {
     let shapes: Value = serde_json::from_str(&release.read("plugin-output.json")).expect("JSON");
     for row in release.rows("plugin.tsv") {
+        let row = current_plugin_row(row);
         let command = row[0].replace("{kafka}", &queue.scenario.kafka.proxied());
         let (mut output, mut printed) = session.run_json(&command).await;
         let deadline = Instant::now() + WAIT_TIMEOUT;
@@ -152,6 +155,17 @@ async fn assert_commands_match(release: Release, queue: &Queue, mut session: Ses
         );
         if output.status.code() == Some(MESSAGES_RETURNED) {
             queue.until_committed().await;
+        }
+        if row[0] == START_OF_BLOCKED_PREVIEW {
+            // The session must still cause the Event `Blocked`.
+            queue
+                .scenario
+                .start_replay(session.replay(), json!({}))
+                .await;
+            assert_eq!(
+                queue.scenario.until_finished(session.replay()).await.0,
+                "Blocked"
+            );
         }
         let names = reason_and_problems(&printed);
         for name in row.get(3).into_iter().flat_map(|names| names.split(' ')) {

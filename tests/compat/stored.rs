@@ -824,9 +824,9 @@ async fn assert_paused_replay_and_preview_continue(release: Release, remaining: 
         .create_replay("fresh", previewed["spec"].clone())
         .await;
     assert_eq!(
-        scenario.until_previewed("fresh").await.token,
-        token,
-        "the same data must give the same token"
+        scenario.until_previewed("fresh").await.token == token,
+        release.queue_kind() == QueueKind::ShareGroupDLQ,
+        "the same data must give the same token, unless that now covers a mapping"
     );
     // The token must resolve to the stored preview, not to this one.
     scenario

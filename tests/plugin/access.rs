@@ -44,7 +44,7 @@ async fn roles_limit_commands_and_denials_name_the_missing_role() {
     let bind = "kubectl create rolebinding $role --clusterrole kr-redrive-$role --user $role \
                 --group ${role}s";
     user.shell(
-        &format!("for role in viewer previewer replayer; do {bind}; done"),
+        &format!("for role in queue-viewer viewer previewer replayer; do {bind}; done"),
         0,
     )
     .await;
@@ -67,6 +67,15 @@ async fn roles_limit_commands_and_denials_name_the_missing_role() {
 
     user.expect_output("--as nobody", 1, &["not allowed to list"])
         .await;
+    for command in ["", "show kr-roles"] {
+        let command = format!("{command} --as queue-viewer");
+        user.expect_output(
+            &command,
+            0,
+            &["kr-roles", "ask for the role redrive-viewer"],
+        )
+        .await;
+    }
     user.expect_output(
         "check --as viewer",
         0,

@@ -231,6 +231,29 @@ async fn rest_sends_only_the_remaining_messages_once() {
 }
 
 #[tokio::test]
+async fn blocked_preview_is_not_started_until_its_problem_is_fixed() {
+    let (scenario, user) = set_up("kr-unfixed", 4).await;
+    let topic = "kr-unfixed-scratch";
+    let args = format!("preview kr-unfixed --to {topic} --strategy all-at-once");
+    let preview = user.run(&args, 4).await;
+    let names = replay_names(&scenario).await;
+    let start = suggested_command(&preview, "start");
+    for command in [start, &format!("start {} --yes --no-wait", names[0])] {
+        user.expect_output(command, 4, &["Blocked:", topic]).await;
+    }
+    assert_eq!(replay_names(&scenario).await, names);
+    assert_eq!(scenario.replay(&names[0]).await.spec.preview_token, None);
+
+    scenario.clients.create_topic(topic, 1, json!({})).await;
+    let output = user.run(start, 0).await;
+    assert!(!output.contains("Blocked"), "{output}");
+    assert_eq!(
+        scenario.clients.read(topic, "read_committed").await.len(),
+        4
+    );
+}
+
+#[tokio::test]
 async fn rest_of_blocked_replay_keeps_target_and_skips_newer_messages() {
     let (scenario, user) = set_up("kr-blocked", 4).await;
     let args = "kr-blocked --to kr-scratch --strategy all-at-once";
@@ -242,10 +265,11 @@ async fn rest_of_blocked_replay_keeps_target_and_skips_newer_messages() {
     .await;
     let mut blocked = Vec::new();
     for filter in ["--limit 1", "--message 0@3-9", ""] {
-        let preview = user.run(&format!("preview {args} {filter}"), 4).await;
-        blocked.push(
-            user.json(suggested_command(&preview, "start"), 5).await["metadata"]["name"].clone(),
-        );
+        let preview = user.json(&format!("preview {args} {filter}"), 4).await;
+        let name = preview["metadata"]["name"].as_str().expect("a name");
+        scenario.start_replay(name, json!({})).await;
+        assert_eq!(scenario.until_finished(name).await.0, "Blocked");
+        blocked.push(name.to_owned());
     }
     scenario.clients.produce(&scenario.name, 2, 1).await;
     scenario.reject_until(6).await;
@@ -498,7 +522,7 @@ async fn rest_works_for_replay_canceled_before_first_ledger_entry() {
     scenario.create_replay("early", json!({})).await;
     scenario.until_previewed("early").await;
     scenario
-        .patch_replay("early", json!({"action": "Replay", "cancel": true}))
+        .start_replay("early", json!({"cancel": true}))
         .await;
     scenario.until_finished("early").await;
     // The window between setting the owner and writing the first ledger entry is too short to hit,

@@ -636,9 +636,7 @@ async fn cancelled_replay_reports_a_lost_ledger() {
     .await;
     scenario.operator.terminate();
     scenario.operator.until_exited().await;
-    scenario
-        .patch_replay("try", json!({"action": "Replay", "cancel": true}))
-        .await;
+    scenario.start_replay("try", json!({"cancel": true})).await;
     // An operator leaves this status when it has to acknowledge a cancel before it can read the
     // ledger.
     let cancelled = json!({"type": "Succeeded", "status": "False", "reason": "Cancelled", "message": "", "lastTransitionTime": now});

@@ -52,9 +52,7 @@ async fn preview(scenario: &Scenario, name: &str, spec: Value) -> Preview {
 
 /// Starts an existing preview and asserts that the replay finishes with the expected reason.
 async fn replay_expecting(scenario: &Scenario, name: &str, expected: &str) -> DLQReplayStatus {
-    scenario
-        .patch_replay(name, json!({"action": "Replay"}))
-        .await;
+    scenario.start_replay(name, json!({})).await;
     let (reason, status) = scenario.until_finished(name).await;
     assert_eq!(reason, expected, "{}", message(&status));
     status

@@ -144,9 +144,7 @@ async fn retention_changes_only_selections_that_lose_dead_letters() {
             json!({"topic": dlq, "partition": 0, "before": 3}),
         )
         .await;
-    scenario
-        .patch_replay("all", json!({"action": "Replay"}))
-        .await;
+    scenario.start_replay("all", json!({})).await;
     let (reason, status) = scenario.until_finished("all").await;
     assert_eq!(reason, "SelectionChanged", "{}", message(&status));
     assert!(
@@ -154,9 +152,7 @@ async fn retention_changes_only_selections_that_lose_dead_letters() {
         "{}",
         message(&status)
     );
-    scenario
-        .patch_replay("later", json!({"action": "Replay"}))
-        .await;
+    scenario.start_replay("later", json!({})).await;
     let (reason, status) = scenario.until_finished("later").await;
     assert_eq!(reason, "AllSettled", "{}", message(&status));
     assert_eq!(
@@ -260,16 +256,12 @@ async fn queued_include_replayed_replay_does_not_resend() {
     preview(&scenario, "second", spec(1000)).await;
     scenario.create_replay("first", spec(2)).await;
     scenario.until_previewed("first").await;
-    scenario
-        .patch_replay("first", json!({"action": "Replay"}))
-        .await;
+    scenario.start_replay("first", json!({})).await;
     scenario.until_sent("first", 1).await;
     scenario
         .patch_replay("first", json!({"suspend": true}))
         .await;
-    scenario
-        .patch_replay("second", json!({"action": "Replay"}))
-        .await;
+    scenario.start_replay("second", json!({})).await;
     scenario
         .until_replay("second", "waiting", |status| {
             reason(status) == "WaitingForReplay"

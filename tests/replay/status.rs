@@ -134,7 +134,7 @@ async fn previewed_condition_follows_spec_across_an_outage() {
         .await
         .expect("the new preview");
     scenario
-        .patch_replay("preview", json!({"action": "Replay", "suspend": true}))
+        .start_replay("preview", json!({"suspend": true}))
         .await;
     Cluster::shared()
         .await
@@ -307,9 +307,7 @@ async fn rejected_status_is_reported_and_replay_continues() {
     scenario
         .reject_statuses("try", "object.status.?progress.?sent.orValue(0) > 0")
         .await;
-    scenario
-        .patch_replay("try", json!({"action": "Replay"}))
-        .await;
+    scenario.start_replay("try", json!({})).await;
     let is_fallback =
         |status: &DLQReplayStatus| message(status).contains("rejects the full status");
     let replay = scenario

@@ -89,9 +89,7 @@ async fn another_objects_token_works_and_an_unknown_one_fails() {
         3
     );
     // The previewed messages have now been replayed, so the token no longer matches what is open.
-    scenario
-        .patch_replay("plan", json!({"action": "Replay"}))
-        .await;
+    scenario.start_replay("plan", json!({})).await;
     assert_eq!(scenario.until_finished("plan").await.0, "SelectionChanged");
     assert!(
         scenario

@@ -115,9 +115,7 @@ async fn messages_skipped_by_a_reset_can_be_sent_again() {
     until_unconfirmed(&scenario, "Unconfirmed").await;
     assert_open_without_the_replay(&scenario).await;
     scenario.start_consumer(accept()).await;
-    scenario
-        .patch_replay("again", json!({"action": "Replay"}))
-        .await;
+    scenario.start_replay("again", json!({})).await;
     let (reason, status) = scenario.until_finished("again").await;
     assert_eq!(reason, "AllSettled", "{}", message(&status));
 }

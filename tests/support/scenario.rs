@@ -321,6 +321,14 @@ impl Scenario {
             .expect("the patch is accepted");
     }
 
+    /// Starts a preview with its token, and with these other changes to its spec.
+    pub async fn start_replay(&self, name: &str, overrides: Value) {
+        let token = self.until_previewed(name).await.token;
+        let mut spec = json!({"action": "Replay", "previewToken": token});
+        merge(&mut spec, overrides);
+        self.patch_replay(name, spec).await;
+    }
+
     /// Makes the API server reject DLQReplay status updates in this namespace that match a CEL
     /// expression. `replay` names an existing DLQReplay, which is used to detect when the policy
     /// takes effect.

@@ -7,7 +7,7 @@ use super::{
 };
 use crate::frameworks::handmade::write_dead_letters;
 use crate::frameworks::{assert_blockers, problem};
-use crate::support::{GroupScenario, Operator, base64};
+use crate::support::{GroupScenario, Operator, base64, message};
 use redrive::api::DLQReplayStatus;
 use serde_json::json;
 
@@ -41,27 +41,45 @@ async fn retry_count_as_the_offset_sends_nothing_until_it_is_corrected() {
 }
 
 #[tokio::test]
-async fn replay_that_is_taken_over_waits_while_the_mapping_is_wrong() {
+async fn preview_and_paused_replay_send_nothing_by_another_mapping() {
     let name = "vf-takeover";
     let failed = Vec::from_iter(10..30);
     let scenario = GroupScenario::start(name).await;
     let service = OrderService::after(&scenario, HeaderStyle::Headers, 0..30, &failed).await;
     scenario.apply_queue(custom_queue()).await;
-    let slowly = json!({"action": "Replay", "strategy": "AllAtOnce", "messagesPerSecond": 2});
+    scenario.until_open(failed.len()).await;
+    scenario.preview("reviewed", json!({})).await;
+
+    // No sample contradicts this mapping, but it would remove a header from each record.
+    let mut other = custom_queue();
+    other["custom"]["strip"] = json!(["tenant"]);
+    scenario.apply_queue(other.clone()).await;
+    scenario.base.start_replay("reviewed", json!({})).await;
+    let (reason, status) = scenario.base.until_finished("reviewed").await;
+    assert_eq!(reason, "SelectionChanged");
+    assert!(
+        message(&status).contains("spec.custom"),
+        "{}",
+        message(&status)
+    );
+    assert_eq!(replayed_keys(&scenario).await, [""; 0]);
+
+    scenario.apply_queue(custom_queue()).await;
+    let slowly = json!({"action": "Replay", "strategy": "AllAtOnce", "messagesPerSecond": 1});
     scenario.create_replay("all", slowly).await;
     scenario.base.until_sent("all", 2).await;
+    scenario.base.pause_between_transactions("all").await;
+    let sent = replayed_keys(&scenario).await;
 
-    let mut wrong = custom_queue();
-    wrong["custom"]["offset"]["header"] = json!("retry-count");
-    scenario.apply_queue(wrong).await;
+    scenario.apply_queue(other).await;
     scenario.base.operator.terminate();
     scenario.base.operator.until_exited().await;
+    let resume = json!({"suspend": false, "messagesPerSecond": 1000});
+    scenario.base.patch_replay("all", resume).await;
     let _successor = Operator::start(name, &[]).await;
-    let waits = |status: &DLQReplayStatus| {
-        let mut conditions = status.conditions.iter();
-        conditions.any(|condition| condition.message.contains("mapping does not fit"))
-    };
+    let waits = |status: &DLQReplayStatus| message(status).contains("since this replay began");
     scenario.base.until_replay("all", "the wait", waits).await;
+    assert_eq!(replayed_keys(&scenario).await, sent);
 
     scenario.apply_queue(custom_queue()).await;
     service.until_processed(0..30).await;

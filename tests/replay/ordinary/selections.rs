@@ -102,19 +102,74 @@ async fn empty_selection_names_the_filter_that_excluded_all() {
 }
 
 #[tokio::test]
-async fn summary_and_event_show_the_effect_of_empty_fields() {
+async fn manifest_with_a_null_field_changes_nothing() {
     let scenario = Scenario::with_dead_letters("typed-empty", 3).await;
     scenario.start_consumer(accept()).await;
-    let manifest = "{apiVersion: redrive.dev/v1alpha1, kind: DLQReplay, metadata: {name: all}, \
-                    spec: {action: Replay, dlqRef: {name: typed-empty}, target: {topic: }, \
-                    selection: {messageContains: }}}";
-    let apply = ["apply", "-n", "typed-empty", "-f", "-"];
-    let yaml = format!("---\n{manifest}");
-    Cluster::shared()
-        .await
-        .kubectl_with_stdin(&apply, &yaml)
-        .await
-        .expect("the manifest is accepted");
+    let user = User::in_namespace("typed-empty").await;
+    let write = |name: &str, fields: &str| {
+        let manifest = format!(
+            "---\n{{apiVersion: redrive.dev/v1alpha1, kind: DLQReplay, metadata: {{name: {name}}}, \
+             spec: {{dlqRef: {{name: typed-empty}}, {fields}}}}}"
+        );
+        user.write("chart/templates/replay.yaml", &manifest);
+    };
+    user.shell("mkdir -p chart/templates", 0).await;
+    user.write(
+        "chart/Chart.yaml",
+        "{apiVersion: v2, name: replay, version: 1.0.0}",
+    );
+    let apply = "kubectl apply -f chart/templates";
+
+    let cases = [
+        (
+            "selection.keys",
+            "action: Replay, selection: {keys: , limit: 2}",
+        ),
+        ("selection.where", "action: Dismiss, selection: {where: }"),
+        ("selection", "action: Dismiss, selection: "),
+        ("target.topic", "action: Replay, target: {topic: }"),
+        ("previewToken", "action: Replay, previewToken: "),
+        (
+            "edit.rules",
+            "action: Replay, edit: {rules: , removeHeaders: [a]}",
+        ),
+    ];
+    for (case, (field, fields)) in cases.into_iter().enumerate() {
+        let name = format!("case-{case}");
+        write(&name, fields);
+        for command in ["create", "apply --server-side"] {
+            let script = format!("kubectl {command} -f chart/templates");
+            assert_contains(&user.shell(&script, 1).await, "is null, as when a template");
+        }
+        user.shell(apply, 0).await;
+        let (reason, status) = scenario.until_finished(&name).await;
+        assert_eq!(reason, "Blocked", "{field}");
+        assert_contains(&message(&status), &format!("spec.{field} is null"));
+    }
+    user.run("rest case-0 --yes", 1).await;
+
+    write(
+        "by-helm",
+        "action: Replay, target: {topic: {{ .Values.topic }} }",
+    );
+    let chart = user.path("chart").display().to_string();
+    for (release, mode) in [("a", "--server-side=true"), ("b", "--server-side=false")] {
+        let install = ["install", release, &chart, "-n", "typed-empty", mode];
+        let result = Cluster::shared().await.helm(&install).await;
+        assert_contains(&result.expect_err(mode), "is null, as when a template");
+    }
+
+    // These nulls make nothing less safe, and all three messages are still there to be sent.
+    write("all", "previewToken: , reason: , allowOtherReaders: ");
+    user.shell(apply, 0).await;
+    scenario.until_previewed("all").await;
+    let start =
+        "kubectl patch dlqreplay all --type merge -p 'spec: {action: Replay, previewToken: }'";
+    assert_contains(&user.shell(start, 1).await, "requires its token");
+    replay_expecting(&scenario, "all", "AllSettled").await;
+    let records = scenario.clients.read("typed-empty", "read_committed").await;
+    assert_eq!(records.len(), 3 + 3);
+
     let description = "every dead letter of the group, back to typed-empty";
     assert_contains(&scenario.until_previewed("all").await.summary, description);
     assert_contains(
