@@ -2,6 +2,7 @@
 //! [`strimzi`] also has the client for that cluster's `KafkaTopic` resources.
 
 pub mod error;
+pub mod plaintext;
 mod references;
 pub mod resolver;
 pub mod strimzi;

@@ -12,8 +12,9 @@ mod secret;
 pub use self::login::LoginPolicy;
 use self::secret::{SecretContents, SecretValues};
 use super::error::ConnectError;
+use super::plaintext;
 use super::strimzi::{self, Listener};
-use crate::api;
+use crate::api::{self, QueueResource};
 use crate::kafka::connection::check_system_roots;
 use crate::kafka::settings::{Identity, Settings, Tls};
 use crate::runtime::object::{self, GetError, NamespacedName};
@@ -41,7 +42,8 @@ type SecretResult = Result<Option<SecretContents>, GetError>;
 pub struct ConnectionResolver {
     /// The most recently resolved settings.
     last_resolved: IdleCache<ConnectionKey, Settings>,
-    resolved: Cache<ConnectionKey, Result<Settings, ConnectError>>,
+    /// Reads in progress, by connection and by whether it may log in without TLS.
+    resolved: Cache<(ConnectionKey, bool), Result<Settings, ConnectError>>,
     secrets: Cache<NamespacedName, SecretResult>,
     policy: Arc<LoginPolicy>,
 }
@@ -64,20 +66,46 @@ impl ConnectionResolver {
 
     /// Returns the current settings, or the previous ones while the API server fails or a Strimzi
     /// cluster reports no address.
+    pub async fn resolve_queue(
+        &self,
+        client: &Client,
+        queue: &dyn QueueResource,
+    ) -> Result<Settings, ConnectError> {
+        let (namespace, kafka) = (queue.queue_namespace(), queue.kafka());
+        let is_exempt = plaintext::needs_tls(kafka) && plaintext::has_logged_in(queue);
+        self.resolve_with(client, namespace, kafka, is_exempt).await
+    }
+
+    /// The form of [`Self::resolve_queue`] for a caller that has only the spec.
     pub async fn resolve(
         &self,
         client: &Client,
         namespace: &str,
         kafka: &api::Kafka,
     ) -> Result<Settings, ConnectError> {
+        let previous = self.last_resolved(namespace, kafka);
+        let is_exempt = plaintext::needs_tls(kafka) && previous.is_some_and(|it| it.tls.is_none());
+        self.resolve_with(client, namespace, kafka, is_exempt).await
+    }
+
+    /// `is_exempt` allows a login without TLS that the spec does not allow.
+    async fn resolve_with(
+        &self,
+        client: &Client,
+        namespace: &str,
+        kafka: &api::Kafka,
+        is_exempt: bool,
+    ) -> Result<Settings, ConnectError> {
         let key = key(namespace, kafka);
         let resolve = async {
             // The result is usually cached, so boxing keeps this large future out of every
             // reconcile.
-            let result = Box::pin(self.read(client, namespace, kafka)).await;
+            let result = Box::pin(self.read(client, namespace, kafka, is_exempt)).await;
             self.cache_or_fall_back(&key, result)
         };
-        self.resolved.get_or_fetch(key.clone(), resolve).await
+        self.resolved
+            .get_or_fetch((key.clone(), is_exempt), resolve)
+            .await
     }
 
     async fn read(
@@ -85,6 +113,7 @@ impl ConnectionResolver {
         client: &Client,
         namespace: &str,
         kafka: &api::Kafka,
+        is_exempt: bool,
     ) -> Result<Settings, ConnectError> {
         let secrets = Secrets {
             api: Api::namespaced(client.clone(), namespace),
@@ -115,6 +144,9 @@ impl ConnectionResolver {
             },
             (None, None) => return Err(ConnectError::NoConnection),
         };
+        if settings.tls.is_none() && plaintext::needs_tls(kafka) && !is_exempt {
+            return Err(ConnectError::LoginWithoutTls);
+        }
         if let Some(sasl) = &kafka.sasl {
             settings.sasl = Some(
                 secrets

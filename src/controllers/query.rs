@@ -310,7 +310,7 @@ async fn read(
     if let Some(request) = &spec.discover {
         let settings = context
             .connections
-            .resolve(&context.client, dlq.queue_namespace(), dlq.kafka())
+            .resolve_queue(&context.client, dlq)
             .await;
         let settings = settings.map_err(|error| not_ready(dlq, error.to_string()))?;
         let admin = context.clusters.admin(&settings);
@@ -351,7 +351,7 @@ async fn resolve_queue(context: &Context, dlq: &dyn QueueResource) -> Result<Que
     // The Secrets are read for each query, because a rotated password must apply at once.
     let settings = context
         .connections
-        .resolve(&context.client, dlq.queue_namespace(), dlq.kafka())
+        .resolve_queue(&context.client, dlq)
         .await;
     let settings = settings.map_err(|error| not_ready(dlq, error.to_string()))?;
     Queue::resolve(dlq, topic.name.clone(), settings, context.services())

@@ -33,7 +33,8 @@ pub struct Config {
     /// Number of partitions, used when the ledger topic is created
     #[arg(long, env = "REDRIVE_LEDGER_PARTITIONS", default_value_t = 8, value_parser = clap::value_parser!(i32).range(1..=1000))]
     pub ledger_partitions: i32,
-    /// Replication factor, used when the ledger topic is created. Default: the brokers' default
+    /// Replication factor, used when the ledger topic is created. Default: the brokers' default, but
+    /// at least one for each broker, up to three
     #[arg(long, env = "REDRIVE_LEDGER_REPLICATION_FACTOR", value_parser = clap::value_parser!(i16).range(1..=100))]
     pub ledger_replication_factor: Option<i16>,
     /// Seconds between two packs of a queue, and the age at which a run is packed. For tests

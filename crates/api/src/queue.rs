@@ -98,7 +98,7 @@ pub trait QueueResource: fmt::Debug + Send + Sync {
     /// `spec.autoReplay`, with the defaults that depend on the kind and the format.
     fn auto_replay(&self) -> Option<Cow<'_, AutoReplay>>;
     fn is_suspended(&self) -> bool;
-    /// Whether new dead letters embed the payload.
+    /// Whether the spec ensures that new dead letters embed the payload.
     fn copies_records(&self) -> bool;
     /// The spec that describes the application, or `None` if brokers write the dead letters.
     fn application(&self) -> Option<&ConsumerGroupDLQSpec>;
@@ -211,7 +211,7 @@ impl QueueResource for ShareGroupDLQ {
     }
 
     fn copies_records(&self) -> bool {
-        self.spec.copy_records
+        self.spec.copy_records == Some(true)
     }
 
     fn application(&self) -> Option<&ConsumerGroupDLQSpec> {

@@ -6,6 +6,8 @@ pub const AUTO_CREATE: &str = "errors.deadletterqueue.auto.create.topics.enable"
 pub const PREFIX: &str = "errors.deadletterqueue.topic.name.prefix";
 /// Broker: the default limit on the size of a record batch, in bytes.
 pub const BROKER_MAX_MESSAGE: &str = "message.max.bytes";
+/// Broker: the replicas of a topic that asks for no number.
+pub const DEFAULT_REPLICATION_FACTOR: &str = "default.replication.factor";
 /// Broker: whether resources without any ACL are open to every principal.
 pub const OPEN_WITHOUT_ACL: &str = "allow.everyone.if.no.acl.found";
 /// Topic: whether it is DLQ-enabled, so that it may receive dead letters.

@@ -120,6 +120,9 @@ impl Mechanism {
 
 pub const OAUTHBEARER: &str = "OAUTHBEARER";
 
+/// Part of [`Settings::cleartext_warning`]. Stored statuses are searched for it, so it cannot change.
+pub const SENT_IN_CLEAR: &str = "is sent to Kafka in clear text";
+
 const INSECURE_ENDPOINT_WARNING: &str = "the client secret and the token are sent in clear text, \
                                          without TLS. Use https in \
                                          spec.kafka.sasl.oauth.tokenEndpoint";
@@ -153,7 +156,7 @@ impl Settings {
             _ => return None,
         };
         Some(format!(
-            "the {secret} is sent to Kafka in clear text, without TLS. Use a listener with TLS \
+            "the {secret} {SENT_IN_CLEAR}, without TLS. Use a listener with TLS \
              and set spec.kafka.tls: {{}} (tls: with nothing under it counts as absent), or \
              securityProtocol SASL_SSL in a bindingSecret"
         ))

@@ -27,7 +27,7 @@ pub const DEFAULT_TOPIC: &str = "redrive.ledger";
 pub struct LedgerSpec {
     pub topic: String,
     pub partitions: i32,
-    /// `None` uses the brokers' default.
+    /// `None` uses the brokers' default, raised by [`redrive_kafka::admin::more_replicas`].
     pub replication_factor: Option<i16>,
     pub transactional_id_prefix: String,
 }
@@ -303,12 +303,7 @@ async fn check(admin: &Admin, spec: &LedgerSpec, topic: &Topic) -> Result<(), Le
 }
 
 fn unsafe_settings(spec: &LedgerSpec, topic: &Topic, configs: &Configs) -> Option<LedgerError> {
-    let replicas = topic
-        .partitions
-        .iter()
-        .map(|partition| partition.replicas.len())
-        .min()
-        .unwrap_or(0);
+    let replicas = topic.replicas().unwrap_or(0);
     let problem = config_problem(configs).or_else(|| replica_problem(spec, replicas))?;
     Some(LedgerError::UnsafeSettings {
         topic: spec.topic.clone(),

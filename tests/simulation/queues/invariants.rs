@@ -321,10 +321,12 @@ fn desired_configs(object: &ShareGroupDLQ) -> Vec<(ConfigKey, String)> {
         .clone()
         .into_iter()
         .chain([(DLQ_ENABLED.into(), "true".into())]);
-    let dlq_configs = [
-        (TOPIC_NAME.into(), topic.clone()),
-        (COPY_RECORD.into(), spec.copy_records.to_string()),
-    ];
+    let copies = spec
+        .copy_records
+        .map(|is_on| (COPY_RECORD.into(), is_on.to_string()));
+    let dlq_configs = [(TOPIC_NAME.into(), topic.clone())]
+        .into_iter()
+        .chain(copies);
     let group_configs = spec.group_config.clone().into_iter().chain(dlq_configs);
     let topic_configs =
         topic_configs.map(|(name, value)| ((Resource::Topic, topic.clone(), name), value));

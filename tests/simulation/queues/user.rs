@@ -19,7 +19,7 @@ pub const INVALID_LIMIT: &str = "many";
 const BACKUP_FINALIZER: &str = "example.com/backup";
 
 const EDITS: [fn(&mut ShareGroupDLQSpec, &mut Rng); 9] = [
-    |spec, rng| spec.copy_records = rng.one_in(2),
+    |spec, rng| spec.copy_records = Some(rng.one_in(2)),
     |spec, rng| spec.suspend = rng.one_in(6),
     |spec, rng| spec.deletion_policy = rng.pick(&[Retain, Delete, Delete]),
     |spec, rng| spec.topic.adopt = rng.one_in(3),

@@ -60,7 +60,7 @@ fn why_still_correct(setup: &Setup, slip: &Slip) -> Option<&'static str> {
             | "custom.envelope.value",
             Omitted,
         ) => "a mapping with a position need not describe the rest",
-        ("copyRecords" | "groupConfig" | "topic.config", Omitted) => "Kafka has defaults",
+        ("copyRecords" | "groupConfig" | "topic.config", Omitted) => "they have defaults",
         ("topic.name", Typo | Omitted) if setup.writer == FailureWriter::Broker => {
             "the queue creates the topic, and points the group at it"
         }

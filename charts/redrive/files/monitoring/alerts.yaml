@@ -219,7 +219,7 @@
 - alert: RedriveQueueDegraded
   expr: |-
     max by (QUEUE_LABELS, reason) (
-      redrive_queue_degraded{reason=~"LedgerLost|NotAuthorized|UnderReplicated|PrefixDiffersBetweenBrokers|DeadLetterCycle|MessageSizeBelowSource|FieldStuck"}
+      redrive_queue_degraded{reason=~"LedgerLost|NotAuthorized|UnderReplicated|TooFewReplicas|PrefixDiffersBetweenBrokers|DeadLetterCycle|MessageSizeBelowSource|FieldStuck"}
     ) == 1
     and on (QUEUE_LABELS) redrive_queue_ready == 1
   for: 30m

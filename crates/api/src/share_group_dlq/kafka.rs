@@ -168,6 +168,22 @@ pub struct Sasl {
     /// How to obtain tokens with the OAuth client credentials grant. Only for OAUTHBEARER.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub oauth: Option<Oauth>,
+
+    /// Send a PLAIN password or an OAUTHBEARER token without TLS, so that anyone on the network can
+    /// read it. Otherwise such a queue does not connect.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub allow_plaintext: bool,
+}
+
+impl Sasl {
+    /// Whether the login must not be sent without TLS. SCRAM never sends the password.
+    pub fn needs_tls(&self) -> bool {
+        match self.mechanism {
+            SaslMechanism::ScramSha512 | SaslMechanism::ScramSha256 => false,
+            SaslMechanism::Plain | SaslMechanism::OauthBearer => !self.allow_plaintext,
+            SaslMechanism::AwsMskIam => true,
+        }
+    }
 }
 
 /// A ServiceAccount whose tokens prove the client's identity.

@@ -22,6 +22,7 @@ pub use status::*;
 
 use super::{Condition, schema};
 use crate::{Approval, ReplayTopic};
+use jiff::SignedDuration;
 use kube::{CustomResource, KubeSchema};
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
@@ -82,9 +83,11 @@ pub struct ShareGroupDLQSpec {
     /// Embed the original key and value in each dead letter, so that a message can be read and
     /// replayed after its source topic has deleted it. A message larger than max.message.bytes of
     /// the dead-letter topic is not embedded. Redrive sizes the topics it creates for the largest
-    /// source message; for other topics, the Degraded condition warns if the limit is too low.
-    #[serde(default)]
-    pub copy_records: bool,
+    /// source message; for other topics, the Degraded condition warns if the limit is too low. If
+    /// omitted, copies are turned on for a topic that Redrive creates, and the group's config is
+    /// otherwise left alone.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub copy_records: Option<bool>,
 
     /// Additional share group configs, at most 64. Example: {share.delivery.count.limit: 3}.
     /// Removing an entry resets that config to its default. The GroupConfigured condition reports
@@ -136,6 +139,10 @@ pub struct ShareGroupDLQSpec {
 }
 
 impl ShareGroupDLQ {
+    /// How long a new topic keeps dead letters. With Kafka's default of 7 days, a copy would expire
+    /// together with its original.
+    pub const DEFAULT_RETENTION: SignedDuration = SignedDuration::from_hours(30 * 24);
+
     /// Returns the conditions, which are empty before the first reconcile.
     pub fn conditions(&self) -> &[Condition] {
         self.status
@@ -194,14 +201,15 @@ pub struct TopicSpec {
     pub partitions: Option<i32>,
 
     /// Replication factor. On an existing topic it is checked but never changed. Defaults to the
-    /// brokers' setting.
+    /// brokers' setting or, if that is lower, to one replica for each broker, up to three.
     #[serde(skip_serializing_if = "Option::is_none")]
     #[schemars(range(min = 1, max = 32767))]
     pub replication_factor: Option<i32>,
 
     /// Additional topic configs, at most 64. Example: {retention.ms: 1209600000}. Removing an entry
     /// resets that config to its default. cleanup.policy must not include compact, because a
-    /// compacted topic rejects dead letters.
+    /// compacted topic rejects dead letters. A topic that Redrive creates starts without unclean
+    /// leader elections and, unless copyRecords is false, with a retention of at least 30 days.
     #[serde(
         default,
         skip_serializing_if = "BTreeMap::is_empty",

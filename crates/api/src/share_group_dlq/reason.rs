@@ -98,6 +98,7 @@ pub enum DlqReason {
     InternalTopicMissing,
     /// The ledger topic cannot be created, or the existing one is misconfigured.
     LedgerUnavailable,
+    /// A password or token is sent without TLS. Supported has this reason if Redrive refuses to.
     CredentialsInClearText,
     PrefixDiffersBetweenBrokers,
     DeadLetterCycle,
@@ -138,6 +139,8 @@ pub enum DlqReason {
     // Degraded
     /// A replica that lacks dead letters can become the leader of their partition.
     UncleanElection,
+    /// The dead-letter topic or the ledger accepts no writes while one broker is down.
+    TooFewReplicas,
 
     // Verified. Those that contradict the spec are also reasons of Ready and Degraded.
     Verified,

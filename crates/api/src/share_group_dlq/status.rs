@@ -120,6 +120,12 @@ pub struct BrokerStatus {
     #[schemars(length(max = 64))]
     pub ledger_topic_id: Option<String>,
 
+    /// A digest of spec.kafka, if the queue was already logging in without TLS before that required
+    /// sasl.allowPlaintext. It may go on doing so until spec.kafka changes.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    #[schemars(length(max = 64))]
+    pub plaintext_login: Option<String>,
+
     /// Share groups in the cluster that have neither a dead-letter topic nor a queue, and
     /// therefore drop failed messages. Lists the first 20 by name, among the groups that the
     /// operator is authorized to describe.

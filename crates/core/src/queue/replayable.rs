@@ -2,7 +2,7 @@
 //! incident. It changes nothing in Kafka.
 
 use crate::kafka::admin::{
-    Admin, AdminError, ConfigNames, GroupVisibility, TopicLookup, TransactionAccess,
+    Admin, AdminError, ConfigNames, GroupVisibility, Topic, TopicLookup, TransactionAccess,
 };
 use crate::kafka::{TopicId, config};
 use crate::ledger::LedgerSpec;
@@ -20,6 +20,10 @@ pub struct Prerequisites {
     pub ledger_topic: String,
     /// The operations that ACLs deny on the ledger.
     pub ledger_denials: Vec<&'static str>,
+    /// The lowest replica count among the partitions of the ledger, if it exists.
+    pub ledger_replicas: Option<usize>,
+    /// The number of live brokers.
+    pub brokers: usize,
     pub uncreatable_topics: Vec<UncreatableTopic>,
     /// For a made-up transactional ID with the prefix that those of all queues have.
     pub transactions: TransactionAccess,
@@ -52,6 +56,8 @@ impl Prerequisites {
         Ok(Self {
             ledger_topic: ledger.topic.clone(),
             ledger_denials,
+            ledger_replicas: lookup.found().and_then(Topic::replicas),
+            brokers: verification.len(),
             uncreatable_topics,
             transactions,
             lacks_verification: verification

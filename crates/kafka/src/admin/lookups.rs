@@ -52,6 +52,13 @@ pub struct Partition {
 }
 
 impl Topic {
+    /// Returns the lowest replica count, because a partition has extra replicas while it is being
+    /// reassigned.
+    pub fn replicas(&self) -> Option<usize> {
+        let partitions = self.partitions.iter();
+        partitions.map(|partition| partition.replicas.len()).min()
+    }
+
     /// Formats the numbers of the matching partitions for a message. Returns `None` if none match.
     pub fn format_partitions(&self, predicate: impl Fn(&Partition) -> bool) -> Option<String> {
         let matching = self

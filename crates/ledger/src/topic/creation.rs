@@ -2,9 +2,12 @@
 
 use super::{Ledger, LedgerSpec, MAX_ENTRY_BYTES, unsafe_settings};
 use crate::LedgerError;
-use redrive_kafka::admin::{Admin, AdminError, ConfigNames, Configs, NewTopic, TopicLookup};
+use redrive_kafka::admin::{
+    Admin, AdminError, ConfigNames, Configs, NewTopic, TopicLookup, more_replicas,
+};
 use redrive_kafka::config::{
-    BROKER_MAX_MESSAGE, CLEANUP, MAX_MESSAGE, MIN_IN_SYNC, UNCLEAN_ELECTION,
+    BROKER_MAX_MESSAGE, CLEANUP, DEFAULT_REPLICATION_FACTOR, MAX_MESSAGE, MIN_IN_SYNC,
+    UNCLEAN_ELECTION,
 };
 use std::collections::BTreeMap;
 
@@ -24,8 +27,6 @@ const BROKER_DELETE_RETENTION: &str = "log.cleaner.delete.retention.ms";
 /// Compaction removes transaction markers after this week, and a replica that is away for longer
 /// misses them.
 const DELETE_RETENTION_MILLIS: u32 = 7 * 24 * 3_600_000;
-/// INVALID_CONFIG, INVALID_REQUEST and POLICY_VIOLATION.
-const REFUSED_CONFIG_CODES: [i16; 3] = [40, 42, 44];
 
 pub struct LedgerProblem {
     /// The cause and the remedy.
@@ -114,6 +115,7 @@ async fn accepted_topic(
             BROKER_MAX_COMPACTION_LAG,
             BROKER_DELETE_RETENTION,
             MIN_IN_SYNC,
+            DEFAULT_REPLICATION_FACTOR,
         ])
         .await?;
     // A default that a broker hides is overridden.
@@ -121,18 +123,37 @@ async fn accepted_topic(
         .into_iter()
         .map(|(id, configs)| (id, configs.unwrap_or_default()))
         .collect();
+    let (topic, error) = with_accepted_configs(admin, spec, &brokers).await?;
+    let defaults = brokers
+        .values()
+        .filter_map(|broker| usize::try_from(broker.number(DEFAULT_REPLICATION_FACTOR)?).ok());
+    let replicas = more_replicas(defaults.min().unwrap_or(1), brokers.len());
+    if spec.replication_factor.is_some() || replicas.is_none() {
+        return Ok((topic, error));
+    }
+    let replicated = NewTopic {
+        replication_factor: replicas,
+        ..topic.clone()
+    };
+    Ok(match admin.validate_topic(&replicated).await? {
+        Some(_) if error.is_none() => (topic, None),
+        error => (replicated, error),
+    })
+}
+
+async fn with_accepted_configs(
+    admin: &Admin,
+    spec: &LedgerSpec,
+    brokers: &BTreeMap<i32, Configs>,
+) -> Result<(NewTopic, Option<AdminError>), AdminError> {
     let ideal = NewTopic {
         name: spec.topic.clone(),
         partitions: Some(spec.partitions),
         replication_factor: spec.replication_factor,
-        configs: configs(spec.replication_factor, &brokers),
+        configs: configs(spec.replication_factor, brokers),
     };
     let error = admin.validate_topic(&ideal).await?;
-    if !error
-        .as_ref()
-        .and_then(AdminError::broker_error)
-        .is_some_and(|error| REFUSED_CONFIG_CODES.contains(&error.code))
-    {
+    if !error.as_ref().is_some_and(AdminError::is_refused_setting) {
         return Ok((ideal, error));
     }
     let elects_unclean = brokers

@@ -411,7 +411,7 @@ impl QueueView {
 
     /// Whether setting `copyRecords` would keep messages from getting lost.
     pub fn lacks_copy_records(&self) -> bool {
-        matches!(&self.object, QueueObject::Share(queue) if !queue.spec.copy_records)
+        matches!(&self.object, QueueObject::Share(queue) if !queue.copies_records())
     }
 
     /// Returns this queue's started replays: first the active one, then those waiting for it, then

@@ -9,8 +9,8 @@ use self::login::LoginFlags;
 use super::TypedName;
 use clap::{ArgGroup, Args};
 use redrive_api::{
-    BindingSecret, CaSecret, ClientSecret, DeadLetterFormat, Kafka, ReplayTopic, SaslMechanism,
-    StrimziCluster, Tls,
+    BindingSecret, CaSecret, ClientSecret, DeadLetterFormat, Kafka, ReplayTopic, Sasl,
+    SaslMechanism, StrimziCluster, Tls,
 };
 use std::net::Ipv6Addr;
 use std::num::NonZeroU16;
@@ -142,6 +142,14 @@ impl KafkaFlags {
         let has_address = kafka.bootstrap_servers.is_some() || kafka.strimzi_cluster.is_some();
         if !has_address && (kafka.tls.is_some() || kafka.sasl.is_some()) {
             return Err("The TLS and SASL flags need --bootstrap-server or --strimzi-cluster.");
+        }
+        // Only the operator knows whether a Strimzi listener has TLS.
+        let lacks_tls = kafka.bootstrap_servers.is_some() && kafka.tls.is_none();
+        if lacks_tls && kafka.sasl.as_ref().is_some_and(Sasl::needs_tls) {
+            return Err(
+                "The password or token would be sent without TLS. Use a listener with TLS, and add \
+                 --tls. Only on a trusted network, add --allow-plaintext instead.",
+            );
         }
         Ok((kafka != Kafka::default()).then_some(kafka))
     }

@@ -390,6 +390,10 @@ fn connection_flags(kafka: &redrive_api::Kafka) -> Vec<&'static str> {
             sasl.is_some_and(|sasl| sasl.oauth.is_some()),
             "--token-endpoint (sasl.oauth)",
         ),
+        (
+            tls.is_none() && sasl.is_some_and(redrive_api::Sasl::needs_tls),
+            "--allow-plaintext (sasl.allowPlaintext)",
+        ),
         (true, "and the other Kafka flags in --help"),
     ];
     flags

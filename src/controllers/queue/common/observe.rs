@@ -271,7 +271,7 @@ async fn unused_masks(context: &Context, object: &dyn QueueResource) -> Option<V
     let topic = object.queue_status()?.topic.as_ref()?.name.clone();
     let settings = context
         .connections
-        .resolve(&context.client, object.queue_namespace(), object.kafka())
+        .resolve_queue(&context.client, object)
         .await
         .ok()?;
     let queue = Queue::resolve(object, topic, settings, context.services())?;

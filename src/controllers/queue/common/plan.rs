@@ -2,6 +2,7 @@
 
 pub mod backlog;
 pub mod checks;
+pub mod durability;
 pub mod expiry;
 pub mod identity;
 pub mod masks;

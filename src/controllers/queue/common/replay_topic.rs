@@ -15,6 +15,7 @@ use crate::connect::strimzi::kafka_topic::{DesiredKafkaTopic, name_for};
 use crate::controllers::context::Context;
 use crate::kafka::admin::{Admin, AdminError, NewTopic};
 use redrive_core::queue::directory::Directory;
+use redrive_core::queue::loss::broker_settings;
 use redrive_core::queue::routing::ReservedTopics;
 use std::collections::BTreeSet;
 
@@ -103,6 +104,8 @@ async fn observe_and_create(
             continue;
         };
         if inputs.may_create && context.leadership.is_held() {
+            let preferred = plan::with_defaults(&new, &broker_settings(&admin).await?);
+            let new = admin.without_refused(&preferred, new).await?;
             topic.creation = Some(match &inputs.strimzi {
                 Some(cluster) => create_kafka_topic(context, object, cluster, new).await,
                 None => create_topic(context, object, &admin, &new).await,

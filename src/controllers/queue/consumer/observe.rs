@@ -215,7 +215,7 @@ async fn observe_kafka(
     }
     let settings = context
         .connections
-        .resolve(&context.client, object.queue_namespace(), &spec.kafka)
+        .resolve_queue(&context.client, object)
         .await;
     let settings = settings.map_err(ObserveError::NotConnected)?;
     let admin = context.clusters.admin(&settings);

@@ -14,6 +14,7 @@ use crate::api::{
     DlqReason as Reason, ReplayTopicStatus, SourceStatus, StrimziCluster, Time, TopicStatus,
 };
 use crate::api::{QueueResource, conditions};
+use crate::connect::plaintext;
 use crate::controllers::queue::common::observe::snapshot::OpenCount;
 use crate::controllers::queue::common::plan::checks::{Check, Checks, Warning};
 use crate::controllers::queue::common::plan::identity::{accepted_ledger, check_cluster_id};
@@ -177,6 +178,7 @@ fn plan_with_state(
     let broker = BrokerStatus {
         cluster_id: Some(kafka.cluster.id.clone()),
         ledger_topic_id: accepted_ledger(object, &state).map(topic_id_text),
+        plaintext_login: plaintext::record(object, kafka.cluster.cleartext_warning.as_deref()),
         ..BrokerStatus::default()
     };
     Plan {

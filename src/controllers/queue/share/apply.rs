@@ -6,11 +6,12 @@ pub mod error;
 use self::error::ApplyError;
 use super::CONTROLLER;
 use super::observe::Caches;
-use super::plan::{KafkaAction, Plan, StatusUpdate, format_changes};
-use crate::api::{Backlog, ShareGroupDLQ};
+use super::plan::{KafkaAction, Plan, StatusUpdate, declared_topic, format_changes};
+use crate::api::{Backlog, QueueResource, ShareGroupDLQ};
 use crate::connect::strimzi::client;
+use crate::connect::strimzi::kafka_topic::DesiredKafkaTopic;
 use crate::controllers::context::Context;
-use crate::kafka::admin::{Admin, AdminError, ConfigChange};
+use crate::kafka::admin::{Admin, AdminError, ConfigChange, NewTopic, TopicLookup};
 use crate::kafka::settings::Settings;
 use crate::kafka::{TopicId, config};
 use crate::ledger::Owned;
@@ -66,7 +67,7 @@ pub async fn apply(
             continue;
         }
         record_correction(context, object, action);
-        match execute(context, &namespace, &admin, action).await {
+        match execute(context, object, &admin, action).await {
             Ok(created) => {
                 applied.created = created.or(applied.created);
                 if let KafkaAction::CreateTopic(new) = action
@@ -165,11 +166,16 @@ fn record_correction(context: &Context, object: &ShareGroupDLQ, action: &KafkaAc
 
 async fn execute(
     context: &Context,
-    namespace: &str,
+    object: &ShareGroupDLQ,
     admin: &Admin,
     action: &KafkaAction,
 ) -> Result<Option<TopicId>, ApplyError> {
+    let namespace = object.queue_namespace();
     match action {
+        KafkaAction::ApplyKafkaTopic(desired) if desired.uid.is_none() => {
+            let accepted = Box::pin(accepted_kafka_topic(object, admin, desired)).await?;
+            Box::pin(client::apply(&context.client, namespace, &accepted)).await?
+        }
         KafkaAction::ApplyKafkaTopic(desired) => {
             Box::pin(client::apply(&context.client, namespace, desired)).await?
         }
@@ -183,17 +189,58 @@ async fn execute(
             ))
             .await?;
         }
-        kafka_action => return Ok(execute_in_kafka(admin, kafka_action).await?),
+        kafka_action => return Ok(execute_in_kafka(object, admin, kafka_action).await?),
     }
     Ok(None)
 }
 
+/// Leaves out the defaults that Kafka would refuse when the Topic Operator creates the topic.
+async fn accepted_kafka_topic(
+    object: &ShareGroupDLQ,
+    admin: &Admin,
+    desired: &DesiredKafkaTopic,
+) -> Result<DesiredKafkaTopic, AdminError> {
+    // The KafkaTopic of an existing topic has no defaults, and must keep the topic's own configs.
+    if admin.topic(&desired.topic).await? != TopicLookup::Missing {
+        return Ok(desired.clone());
+    }
+    let declared = declared_topic(object, &desired.topic);
+    let preferred = NewTopic {
+        replication_factor: desired.replicas.and_then(|count| count.try_into().ok()),
+        configs: desired.config.clone(),
+        ..declared.clone()
+    };
+    let accepted = admin.without_refused(&preferred, declared).await?;
+    Ok(DesiredKafkaTopic {
+        replicas: accepted.replication_factor.map(i32::from),
+        config: accepted.configs,
+        ..desired.clone()
+    })
+}
+
+/// Asks which defaults Kafka accepts only after a refusal, because dry runs are not batched.
+async fn create_topic(
+    object: &ShareGroupDLQ,
+    admin: &Admin,
+    new: &NewTopic,
+) -> Result<TopicId, AdminError> {
+    match admin.create_topic(new).await {
+        Err(error) if error.is_refused_setting() => {
+            let declared = declared_topic(object, &new.name);
+            let accepted = Box::pin(admin.without_refused(new, declared)).await?;
+            admin.create_topic(&accepted).await
+        }
+        created => created,
+    }
+}
+
 async fn execute_in_kafka(
+    object: &ShareGroupDLQ,
     admin: &Admin,
     action: &KafkaAction,
 ) -> Result<Option<TopicId>, AdminError> {
     match action {
-        KafkaAction::CreateTopic(new) => admin.create_topic(new).await.map(Some),
+        KafkaAction::CreateTopic(new) => create_topic(object, admin, new).await.map(Some),
         KafkaAction::GrowPartitions { topic, count } => {
             Box::pin(admin.grow_partitions(topic, *count))
                 .await

@@ -232,7 +232,7 @@ async fn settings(context: &Context, object: &ShareGroupDLQ) -> Result<Settings,
     let kafka = &object.spec.kafka;
     match context
         .connections
-        .resolve(&context.client, &namespace, kafka)
+        .resolve_queue(&context.client, object)
         .await
     {
         Err(error) if object.metadata.deletion_timestamp.is_some() => context

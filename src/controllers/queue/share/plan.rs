@@ -8,6 +8,7 @@
 mod config_validation;
 mod config_values;
 mod cycle;
+mod defaults;
 pub mod deletion;
 mod failures;
 #[cfg(test)]
@@ -33,6 +34,7 @@ pub use crate::controllers::queue::common::plan::checks::{
     Check, Checks, Health, Warning, is_pending,
 };
 pub use config_values::format_changes;
+pub use defaults::declared_topic;
 pub use group::{changes_to_validate, group_keys};
 pub use reverts::Restores;
 pub use topic::topic_keys;
@@ -43,6 +45,7 @@ use crate::api::{
     AutoReplayStatus, Backlog, BrokerStatus, Provisioner, QueueKind, ReplayTopicStatus,
     ShareGroupDLQ, SourceStatus, TopicStatus,
 };
+use crate::connect::plaintext;
 use crate::connect::strimzi::kafka_topic::DesiredKafkaTopic;
 use crate::controllers::queue::common::observe::snapshot::OpenCount;
 use crate::controllers::queue::common::plan::identity::{
@@ -518,6 +521,7 @@ fn broker_status(
         auto_create_topics: is_visible
             .then(|| cluster.brokers.values().all(|broker| broker.auto_create)),
         ledger_topic_id: accepted_ledger(object, &kafka.state()).map(topic_id_text),
+        plaintext_login: plaintext::record(object, cluster.cleartext_warning.as_deref()),
         groups_without_dlq: verification::first_uncovered(observed),
         groups_without_dlq_count: Some(
             observed

@@ -2,11 +2,18 @@
 //! runtime.
 
 use crate::kafka::admin::{Admin, AdminError, Configs, ConfigsResult, required_cluster_acl};
-use crate::kafka::config::{self, AUTO_CREATE, BROKER_MAX_MESSAGE, OPEN_WITHOUT_ACL, PREFIX};
+use crate::kafka::config::{
+    self, AUTO_CREATE, BROKER_MAX_MESSAGE, DEFAULT_REPLICATION_FACTOR, OPEN_WITHOUT_ACL, PREFIX,
+};
 use std::collections::BTreeMap;
 
 const CLEANUP: &str = "log.cleanup.policy";
-const DEFAULT_REPLICATION_FACTOR: &str = "default.replication.factor";
+/// The configs for the default retention, in order of precedence, each with its unit in milliseconds.
+const RETENTIONS: [(&str, i64); 3] = [
+    ("log.retention.ms", 1),
+    ("log.retention.minutes", 60_000),
+    ("log.retention.hours", 3_600_000),
+];
 const INTER_BROKER_LISTENER: &str = "inter.broker.listener.name";
 const INTER_BROKER_PROTOCOL: &str = "security.inter.broker.protocol";
 const PROTOCOL_MAP: &str = "listener.security.protocol.map";
@@ -23,6 +30,8 @@ pub struct BrokerSettings {
     pub prefix: String,
     /// The default size limit for topics, in bytes.
     pub max_message_bytes: Option<i64>,
+    /// The default retention of topics in milliseconds, which is negative if it is unlimited.
+    pub retention: Option<i64>,
     /// Whether the default cleanup policy compacts.
     pub compacts: bool,
     /// The replication factor of auto-created topics.
@@ -58,8 +67,9 @@ pub async fn broker_settings(admin: &Admin) -> Result<BTreeMap<i32, BrokerSettin
         PROTOCOL_MAP,
         PRINCIPAL_BUILDER,
     ];
+    let retentions = RETENTIONS.map(|(name, _)| name);
     let configs = admin
-        .broker_configs(&[topic_settings, security_settings].concat())
+        .broker_configs(&[&topic_settings[..], &retentions, &security_settings].concat())
         .await?;
     Ok(configs
         .into_iter()
@@ -90,6 +100,9 @@ impl From<ConfigsResult> for BrokerSettings {
             auto_create: configs.is_true(AUTO_CREATE),
             prefix: configs.value(PREFIX).unwrap_or("").to_owned(),
             max_message_bytes: configs.number(BROKER_MAX_MESSAGE),
+            retention: RETENTIONS
+                .iter()
+                .find_map(|(name, unit)| Some(configs.number(name)?.saturating_mul(*unit))),
             compacts: configs.value(CLEANUP).is_some_and(config::compacts),
             default_replication_factor: configs
                 .number(DEFAULT_REPLICATION_FACTOR)

@@ -38,6 +38,9 @@ pub struct LoginFlags {
     /// The audience of the ServiceAccount's token [default: the first that the operator allows]
     #[arg(long, value_name = "AUDIENCE", requires_all = ["token_endpoint", "service_account"])]
     assertion_audience: Option<String>,
+    /// Send a PLAIN password or an OAuth token without TLS
+    #[arg(long)]
+    allow_plaintext: bool,
 }
 
 impl LoginFlags {
@@ -106,6 +109,7 @@ impl LoginFlags {
             service_account: self.service_account.clone().map(account),
             aws,
             oauth: trimmed(&self.token_endpoint).map(oauth),
+            allow_plaintext: self.allow_plaintext,
         }))
     }
 }

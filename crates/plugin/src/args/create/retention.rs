@@ -1,6 +1,7 @@
 //! The value of `--retention`.
 
 use jiff::{SignedDuration, Span, SpanRelativeTo};
+use redrive_api::ShareGroupDLQ;
 use std::fmt;
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -10,8 +11,7 @@ pub enum Retention {
 }
 
 impl Retention {
-    /// Kafka's default is 7 days, with which a dead letter would expire together with its original.
-    pub const DEFAULT: Self = Self::For(SignedDuration::from_hours(30 * 24));
+    pub const DEFAULT: Self = Self::For(ShareGroupDLQ::DEFAULT_RETENTION);
 
     pub fn parse(text: &str) -> Result<Self, &'static str> {
         let text = text.trim().to_lowercase();

@@ -137,6 +137,9 @@ impl Check {
     /// may be created later.
     pub fn connect_error(error: &ConnectError) -> Self {
         let reason = match error {
+            ConnectError::LoginWithoutTls => {
+                return Self::stalled(Reason::CredentialsInClearText, error.to_string());
+            }
             ConnectError::SecretNotFound { .. }
             | ConnectError::ClusterCaNotFound { .. }
             | ConnectError::KeyNotFound { .. } => Reason::SecretMissing,

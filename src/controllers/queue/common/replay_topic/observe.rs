@@ -135,13 +135,7 @@ async fn layout(admin: &Admin, source: &str) -> Result<Option<SourceLayout>, Adm
     let number = |name| configs.as_ref().ok()?.number(name);
     Ok(lookup.found().map(|topic| SourceLayout {
         partitions: topic.partitions.len(),
-        // A partition has extra replicas while it is being reassigned.
-        replicas: topic
-            .partitions
-            .iter()
-            .map(|partition| partition.replicas.len())
-            .min()
-            .unwrap_or(1),
+        replicas: topic.replicas().unwrap_or(1),
         max_message_bytes: number(config::MAX_MESSAGE),
         retention: number(config::RETENTION),
     }))

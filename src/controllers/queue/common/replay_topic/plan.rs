@@ -7,8 +7,9 @@ use crate::api::{
 };
 use crate::controllers::queue::common::plan::checks::Warning;
 use crate::controllers::queue::common::plan::source_ids::MAX_SOURCES;
-use crate::kafka::admin::{NewTopic, TopicLookup};
+use crate::kafka::admin::{NewTopic, TopicLookup, more_replicas};
 use crate::kafka::config;
+use redrive_core::queue::loss::BrokerSettings;
 use redrive_core::queue::routing::{ReservedTopics, offset_reset_remedy};
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -89,6 +90,19 @@ pub fn new_topic(
         replication_factor: replicas.try_into().ok(),
         configs,
     })
+}
+
+/// Makes the topic as durable as a new dead-letter topic, even if its sources are not.
+pub fn with_defaults(new: &NewTopic, brokers: &BTreeMap<i32, BrokerSettings>) -> NewTopic {
+    let defaults = brokers.values().map(|it| it.default_replication_factor);
+    let default = defaults.min().unwrap_or(1);
+    let replicas = more_replicas(default, brokers.len()).or(default.try_into().ok());
+    let mut topic = new.clone();
+    topic.replication_factor = new.replication_factor.max(replicas);
+    topic
+        .configs
+        .insert(config::UNCLEAN_ELECTION.into(), "false".into());
+    topic
 }
 
 pub fn status(object: &dyn QueueResource, topic: &ReplayTopicState) -> ReplayTopicStatus {

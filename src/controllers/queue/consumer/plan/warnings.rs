@@ -10,7 +10,7 @@ use crate::controllers::queue::common::plan::identity::{
     ledger_hidden, ledger_lost, ledger_unreadable,
 };
 use crate::controllers::queue::common::plan::{
-    expiry, masks, replayable, schemas, stuck_fields, uncounted,
+    durability, expiry, masks, replayable, schemas, stuck_fields, uncounted,
 };
 use crate::controllers::queue::consumer::observe::{ConsumerQueueObservation, KafkaState};
 use crate::kafka::config;
@@ -53,6 +53,7 @@ pub fn collect(
         uncounted::unowned(object, &state, |group| {
             kafka.cluster.groups.contains_key(group)
         }),
+        durability::too_few_replicas(&state),
         coordinates_missing(object, kafka),
         schemas::unavailable(object, &observed.schemas),
         replayable::hidden_readers(&state),

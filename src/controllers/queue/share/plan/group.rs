@@ -2,7 +2,7 @@
 
 use super::config_values::{self, changes, format_changes};
 use super::topic::was_in_sync;
-use super::{Check, Hold, KafkaAction, Reason, config_validation};
+use super::{Check, Hold, KafkaAction, Reason, config_validation, defaults};
 use crate::api::{Condition, ShareGroupDLQ, conditions};
 use crate::controllers::queue::share::observe::snapshot::{KafkaState, ShareQueueObservation};
 use crate::kafka::admin::{BrokerError, ConfigChange, Configs};
@@ -44,7 +44,7 @@ pub fn plan(
     if let Some(broker_error) = &kafka.group_config_error {
         return (rejected(group, broker_error), vec![]);
     }
-    let mut diff = changes(configs, desired_configs(object, &kafka.topic_name));
+    let mut diff = changes(configs, desired_configs(object, observed, kafka));
     diff.extend(stale_configs(object, configs).map(ConfigChange::delete));
     if diff.is_empty() {
         return (enforced(object), vec![]);
@@ -78,17 +78,14 @@ pub fn plan(
 
 fn desired_configs<'a>(
     object: &'a ShareGroupDLQ,
-    topic: &'a str,
+    observed: &ShareQueueObservation,
+    kafka: &'a KafkaState,
 ) -> impl Iterator<Item = (&'a str, &'a str)> {
-    let copy_records = if object.spec.copy_records {
-        "true"
-    } else {
-        "false"
-    };
-    spec_configs(object).chain([
-        (config::TOPIC_NAME, topic),
-        (config::COPY_RECORD, copy_records),
-    ])
+    let copies = defaults::copy_records(object, observed, kafka)
+        .map(|is_on| (config::COPY_RECORD, if is_on { "true" } else { "false" }));
+    spec_configs(object)
+        .chain([(config::TOPIC_NAME, kafka.topic_name.as_str())])
+        .chain(copies)
 }
 
 /// Returns the valid entries of `spec.groupConfig`. Invalid ones never reach Kafka, as some could

@@ -1,7 +1,6 @@
 //! Compares the dead-letter topic's size limit and retention with those of the source topics.
 
 use super::{Reason, Warning};
-use crate::api::ShareGroupDLQ;
 use crate::controllers::queue::common::plan::expiry::{dlq_retention, retention};
 use crate::controllers::queue::share::observe::snapshot::KafkaState;
 use crate::kafka::config;
@@ -13,13 +12,7 @@ const HEADER_ALLOWANCE: i64 = 2048;
 /// Returns the size limit for a new topic with embedded payloads. With the same limit as the
 /// sources, which is the default, a payload that barely fits would be lost because of the headers,
 /// along with the rest of its record batch.
-pub fn size_limit_for_new_topic(
-    object: &ShareGroupDLQ,
-    kafka: &KafkaState,
-) -> Option<(String, String)> {
-    if !object.spec.copy_records {
-        return None;
-    }
+pub fn size_limit_for_copies(kafka: &KafkaState) -> Option<(String, String)> {
     let source_limits = kafka
         .source_configs
         .values()
@@ -42,8 +35,8 @@ pub fn size_limit_for_new_topic(
 /// Warns if the size limit is too low for embedded payloads. The broker silently omits a payload
 /// that does not fit. If it fits only without the headers, the dead letter is lost along with the
 /// rest of its record batch.
-pub fn size_below_source(object: &ShareGroupDLQ, kafka: &KafkaState) -> Option<Warning> {
-    if !object.spec.copy_records {
+pub fn size_below_source(has_copies: bool, kafka: &KafkaState) -> Option<Warning> {
+    if !has_copies {
         return None;
     }
     let limit = kafka
@@ -96,8 +89,8 @@ pub fn retention_below_source(kafka: &KafkaState) -> Option<Warning> {
 }
 
 /// Warns if dead letters outlive the original records that a replay needs.
-pub fn source_expires_first(object: &ShareGroupDLQ, kafka: &KafkaState) -> Option<Warning> {
-    if object.spec.copy_records {
+pub fn source_expires_first(has_copies: bool, kafka: &KafkaState) -> Option<Warning> {
+    if has_copies {
         return None;
     }
     kafka.readable_topic_configs()?.number(config::RETENTION)?;

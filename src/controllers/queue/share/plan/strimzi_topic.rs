@@ -14,7 +14,7 @@ use super::topic::{
     in_sync, may_change, not_adopted, partitions, replication_factor_of, stale_configs,
     topic_missing, unreadable, unsupported_change, was_in_sync,
 };
-use super::{Check, KafkaAction, Reason, limits, losses};
+use super::{Check, KafkaAction, Reason, defaults, losses};
 use crate::api::{CreatePolicy, ShareGroupDLQ, StrimziCluster, conditions};
 use crate::connect::strimzi::client::{KafkaTopicError, KafkaTopicLookup};
 use crate::connect::strimzi::kafka_topic::{DesiredKafkaTopic, KafkaTopic, belongs_to, name_for};
@@ -294,13 +294,10 @@ impl Planner<'_> {
             .flat_map(|configs| &configs.0)
             .filter(|(_, entry)| is_set(entry));
         let kept = overrides.filter_map(|(name, entry)| Some((name.clone(), entry.value.clone()?)));
-        // An existing topic keeps its size limit.
-        let size_limit = if self.kafka.topic.found().is_none() {
-            limits::size_limit_for_new_topic(self.object, self.kafka)
-        } else {
-            None
+        let topic = match self.kafka.topic {
+            TopicLookup::Found(_) => defaults::declared_topic(self.object, &self.kafka.topic_name),
+            _ => defaults::new_topic(self.object, self.kafka),
         };
-        let spec = &self.object.spec.topic;
         DesiredKafkaTopic {
             version: self.version,
             name: name_for(&self.kafka.topic_name),
@@ -308,10 +305,10 @@ impl Planner<'_> {
             owner: self.object.uid().unwrap_or_default(),
             is_owned: true,
             cluster: self.cluster.name.clone(),
-            topic: self.kafka.topic_name.clone(),
-            partitions: spec.partitions,
-            replicas: spec.replication_factor,
-            config: self.with_spec_configs(kept.chain(size_limit).collect()),
+            topic: topic.name,
+            partitions: topic.partitions,
+            replicas: topic.replication_factor.map(i32::from),
+            config: kept.chain(topic.configs).collect(),
             changes,
             config_changes: vec![],
             drift: false,
@@ -328,6 +325,7 @@ impl Planner<'_> {
             name: existing.name.clone(),
             uid: Some(existing.uid.clone()),
             is_owned: existing.is_owned,
+            replicas: self.object.spec.topic.replication_factor,
             config: self.with_spec_configs(config),
             config_changes: self.missing_configs(existing),
             drift: was_in_sync(self.object, self.observed, conditions::TOPIC_READY),

@@ -2,6 +2,7 @@
 //! plan and conditions.
 
 mod common_status;
+mod new_topics;
 mod states;
 mod strimzi_topic;
 mod warnings;
@@ -356,7 +357,12 @@ fn new_topic_matches_spec_and_is_dlq_enabled() {
     let [KafkaAction::CreateTopic(new)] = plan.actions.as_slice() else {
         panic!("{:?}", plan.actions)
     };
-    let configs = [(config::DLQ_ENABLED, "true"), ("retention.ms", "1000")];
+    let configs = [
+        (config::DLQ_ENABLED, "true"),
+        (config::MAX_MESSAGE, "3548"),
+        (config::RETENTION, "1000"),
+        (config::UNCLEAN_ELECTION, "false"),
+    ];
     let configs = configs.map(|(name, value)| (name.to_owned(), value.to_owned()));
     assert_eq!(
         (new.partitions, new.replication_factor, &new.configs),
@@ -372,7 +378,6 @@ fn new_topic_matches_spec_and_is_dlq_enabled() {
 fn new_topic_fits_payloads_and_headers() {
     let limit = |change: fn(&mut ShareGroupDLQ)| {
         let mut object = object();
-        object.spec.copy_records = true;
         change(&mut object);
         let plan = plan(&object, &without_topic());
         let [KafkaAction::CreateTopic(new)] = plan.actions.as_slice() else {
@@ -392,7 +397,7 @@ fn new_topic_fits_payloads_and_headers() {
         )
     };
     assert_eq!(limit(explicit).as_deref(), Some("999"));
-    assert_eq!(limit(|object| object.spec.copy_records = false), None);
+    assert_eq!(limit(|object| object.spec.copy_records = Some(false)), None);
 }
 
 #[test]

@@ -2,13 +2,15 @@
 //! changes.
 
 use super::config_values::{self, changes, format_changes};
-use super::{Check, Hold, KafkaAction, Reason, StatusUpdate, limits, losses, reverts, topic_name};
+use super::{
+    Check, Hold, KafkaAction, Reason, StatusUpdate, defaults, losses, reverts, topic_name,
+};
 use crate::api::{CreatePolicy, Provisioner, ShareGroupDLQ, TopicOrigin, TopicStatus, conditions};
 use crate::connect::strimzi::client::KafkaTopicLookup;
 use crate::controllers::queue::common::observe::snapshot::Ownership;
 use crate::controllers::queue::share::observe::related_objects::Relation;
 use crate::controllers::queue::share::observe::snapshot::{KafkaState, ShareQueueObservation};
-use crate::kafka::admin::{ConfigChange, ConfigNames, NewTopic, Topic, TopicLookup, shell_quote};
+use crate::kafka::admin::{ConfigChange, ConfigNames, Topic, TopicLookup, shell_quote};
 use crate::kafka::{config, parse_topic_id, topic_id_text};
 use redrive_core::queue::loss::{LossCause, auto_create_disabled, create_command};
 use std::collections::BTreeSet;
@@ -88,7 +90,7 @@ pub fn plan_missing(
         return (blocker, vec![]);
     }
     let check = Check::progressing(Reason::Creating, format!("topic {name} is being created"));
-    let create = KafkaAction::CreateTopic(new_topic(object, kafka));
+    let create = KafkaAction::CreateTopic(defaults::new_topic(object, kafka));
     (
         check,
         if observed.recent.topic_changed {
@@ -120,22 +122,6 @@ pub fn topic_missing(name: &str) -> Check {
         create_command(name)
     );
     Check::progressing(Reason::TopicMissing, message)
-}
-
-fn new_topic(object: &ShareGroupDLQ, kafka: &KafkaState) -> NewTopic {
-    let spec = &object.spec.topic;
-    let configs = desired_configs(object).map(|(name, value)| (name.to_owned(), value.to_owned()));
-    NewTopic {
-        name: kafka.topic_name.clone(),
-        partitions: spec.partitions,
-        replication_factor: spec
-            .replication_factor
-            .and_then(|factor| i16::try_from(factor).ok()),
-        configs: limits::size_limit_for_new_topic(object, kafka)
-            .into_iter()
-            .chain(configs)
-            .collect(),
-    }
 }
 
 /// Returns the configs that the topic must have: those in the spec, plus the one that enables it
@@ -622,12 +608,7 @@ pub fn partitions(topic: &Topic) -> i32 {
 /// Returns the lowest replica count of any partition. During a reassignment, partitions list both
 /// old and new replicas, so the previously recorded count is used instead.
 pub fn replication_factor_of(object: &ShareGroupDLQ, topic: &Topic) -> i32 {
-    let lowest = topic
-        .partitions
-        .iter()
-        .map(|partition| partition.replicas.len())
-        .min()
-        .unwrap_or(0);
+    let lowest = topic.replicas().unwrap_or(0);
     let lowest = i32::try_from(lowest).unwrap_or(i32::MAX);
     let lags = topic
         .partitions

@@ -1,14 +1,14 @@
 //! Collects warnings: problems that leave the object Ready but may lose dead letters or surprise a
 //! user.
 
-use super::{Reason, Warning, cycle, limits, losses, replicas};
+use super::{Reason, Warning, cycle, defaults, limits, losses, replicas};
 use crate::api::{Backlog, DeletionPolicy, ShareGroupDLQ};
 use crate::connect::strimzi::client::KafkaTopicLookup;
 use crate::controllers::queue::common::plan::identity::{
     ledger_hidden, ledger_lost, ledger_unreadable,
 };
 use crate::controllers::queue::common::plan::{
-    expiry, masks, replayable, schemas, stuck_fields, uncounted,
+    durability, expiry, masks, replayable, schemas, stuck_fields, uncounted,
 };
 use crate::controllers::queue::share::observe::related_objects::Relation;
 use crate::controllers::queue::share::observe::snapshot::{KafkaState, ShareQueueObservation};
@@ -27,6 +27,7 @@ pub fn collect(
     verdict: &Verdict,
     backlog: Option<&Backlog>,
 ) -> Vec<Warning> {
+    let has_copies = defaults::has_copies(object, observed, kafka);
     let warnings = [
         brokers_denied(object, kafka),
         losses::while_suspended(object, kafka),
@@ -62,7 +63,7 @@ pub fn collect(
         schemas::cleartext_credentials(object),
         masks::less_protected(&observed.schemas),
         masks::unused(&observed.schemas),
-        limits::size_below_source(object, kafka),
+        limits::size_below_source(has_copies, kafka),
         backlog.and_then(|backlog| expiry::messages_lost(object, backlog)),
         uncounted::failing(&kafka.state()),
         backlog.and_then(|backlog| uncounted::expired(&kafka.state(), backlog)),
@@ -70,7 +71,8 @@ pub fn collect(
             object,
             object.spec.deletion_policy == DeletionPolicy::Delete,
         ),
-        limits::source_expires_first(object, kafka),
+        durability::too_few_replicas(&kafka.state()),
+        limits::source_expires_first(has_copies, kafka),
         schemas::unavailable(object, &observed.schemas),
         limits::retention_below_source(kafka),
         shared_topic(object, observed, kafka),

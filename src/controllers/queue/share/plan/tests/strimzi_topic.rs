@@ -581,7 +581,13 @@ fn kafka_topic_matches_spec_and_keeps_overrides() {
         };
     let first = declared(&object, &observed);
     let text = |(name, value): (&str, &str)| (name.to_owned(), value.to_owned());
-    let config = [(config::DLQ_ENABLED, "true"), ("retention.ms", "1000")].map(text);
+    let config = [
+        (config::DLQ_ENABLED, "true"),
+        (config::MAX_MESSAGE, "3548"),
+        (config::RETENTION, "1000"),
+        (config::UNCLEAN_ELECTION, "false"),
+    ]
+    .map(text);
     assert_eq!(
         (first.partitions, first.replicas, &first.config),
         (Some(6), Some(3), &config.into())

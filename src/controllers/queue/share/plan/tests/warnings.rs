@@ -116,7 +116,7 @@ const WARNING_ROWS: &[WarningRow] = &[
     (
         "lower size limit",
         |object, kafka| {
-            object.spec.copy_records = true;
+            object.spec.copy_records = Some(true);
             set_config(kafka, config::MAX_MESSAGE, "999");
         },
         Some((Reason::MessageSizeBelowSource, "orders (1000)")),
@@ -124,7 +124,7 @@ const WARNING_ROWS: &[WarningRow] = &[
     (
         "no room for the headers of the largest",
         |object, kafka| {
-            object.spec.copy_records = true;
+            object.spec.copy_records = Some(true);
             set_config(kafka, config::MAX_MESSAGE, "3047");
         },
         Some((
@@ -135,7 +135,7 @@ const WARNING_ROWS: &[WarningRow] = &[
     (
         "room for the largest and its headers",
         |object, kafka| {
-            object.spec.copy_records = true;
+            object.spec.copy_records = Some(true);
             set_config(kafka, config::MAX_MESSAGE, "3048");
         },
         None,
@@ -227,7 +227,7 @@ const WARNING_ROWS: &[WarningRow] = &[
     (
         "source expires first, but payloads are embedded",
         |object, kafka| {
-            object.spec.copy_records = true;
+            object.spec.copy_records = Some(true);
             set_config(kafka, config::RETENTION, "1000000");
         },
         None,
