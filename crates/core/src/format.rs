@@ -197,6 +197,11 @@ impl Format {
         }
     }
 
+    /// Whether a replay would send a copy without the original's headers. A broker's has none.
+    pub fn sends_copies_without_headers(&self) -> bool {
+        self.0.is_none() || self.loses_headers()
+    }
+
     /// Whether copies are trusted although they may lack the original's headers.
     pub fn loses_headers(&self) -> bool {
         self.0

@@ -74,7 +74,10 @@ pub async fn new_job(
         .is_some_and(|selection| selection.includes_closed());
     let closes_redundant =
         (is_dismissal && !spec.reopen) || (target.is_none() && !includes_replayed);
+    let mut copies = observed.scan.without_headers(&observed.format);
+    copies.subtract(&planned.skipped);
     let start = Start {
+        accepts_lost_headers: !is_dismissal && copies.count() > 0,
         selected: observed.scan.selected.clone(),
         skipped: planned.skipped,
         replaced: observed.scan.from_other_topics.clone(),
@@ -382,6 +385,10 @@ fn route(
         keep_timestamp: start.destination.original_time,
         keep_error_headers: start.destination.error_headers && !start.dismisses,
         allows_inexact_copies: spec.allow_inexact_copies,
+        needs_headers: queue.format.sends_copies_without_headers()
+            && !start.accepts_lost_headers
+            && !start.destination.is_elsewhere
+            && !spec.allows(ProblemKind::HeadersLost),
         ids,
         partitions,
         replaced: start.replaced.clone(),

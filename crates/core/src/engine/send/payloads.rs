@@ -66,6 +66,13 @@ impl<'r> FetchedPayloads<'r> {
                 self.unavailable
                     .insert((dead_letter.partition, dead_letter.offset), reason);
             }
+            PayloadSource::Embedded if self.route.needs_headers => {
+                let reason = UnsendableReason::HeadersLost {
+                    original: dead_letter.source.stored_at().clone(),
+                };
+                self.unavailable
+                    .insert((dead_letter.partition, dead_letter.offset), reason);
+            }
             PayloadSource::Embedded => {
                 self.needs_embedded.insert(self.coordinates(dead_letter));
             }

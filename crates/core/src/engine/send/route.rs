@@ -35,6 +35,8 @@ pub struct Route {
     pub keep_error_headers: bool,
     /// Whether a copy that the application serialized again may stand in for a deleted original.
     pub allows_inexact_copies: bool,
+    /// Whether no copy may stand in, because it would lack headers that no preview has checked.
+    pub needs_headers: bool,
     /// The IDs of all source and target topics, by name.
     pub ids: BTreeMap<String, TopicId>,
     /// The partitions of those topics.
@@ -204,6 +206,7 @@ pub mod samples {
             keep_timestamp: false,
             keep_error_headers: false,
             allows_inexact_copies: false,
+            needs_headers: false,
             ids: BTreeMap::from([("orders".into(), TopicId::from_u128(1))]),
             partitions: TargetPartitions::new(BTreeMap::from([
                 ("orders".into(), 6),

@@ -40,6 +40,11 @@ pub enum UnsendableReason {
         "the original is no longer at {original}, and the dead letter's copy may differ from it"
     )]
     InexactCopy { original: Coordinates },
+    #[error(
+        "the original at {original} was deleted after the start, and the dead letter's copy has no \
+         headers"
+    )]
+    HeadersLost { original: Coordinates },
     #[error("it cannot be edited: {0}")]
     EditFailed(String),
     #[error("its key has a newer record")]
