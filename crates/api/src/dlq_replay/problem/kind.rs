@@ -272,9 +272,9 @@ problems! {
     OriginalTimestamps: Replay, Warns, Waits;
     ToleranceReordersKeys: Replay, Warns, Waits,
         remedies: [Set("stop at the first return", SpecField::MaxReturned, "0")];
-    /// The registry did not answer. Its outage must not let an automatic replay send what it would
-    /// otherwise refuse.
-    RegistryUnavailable: Replay, Warns, Waits;
+    /// The registry did not say whether the messages are encrypted. Its outage must not let a
+    /// replay send what it would otherwise refuse.
+    RegistryUnavailable: Replay, Guards, Waits;
 
     // Warnings of what is unknown, or of what the engine waits out or detects.
 
