@@ -5,10 +5,11 @@
 //! *contradict* it. Without either, or if ACLs hide them, the claim is unknown.
 //!
 //! - `rules` and `share_group` judge the claims, without I/O.
-//! - `positions` compares sampled dead letters with the records that they name, and `related`
-//!   looks at the group's other topics. Both cache their evidence.
+//! - `evidence` gathers what they need. For that, `positions` compares sampled dead letters with the
+//!   records that they name, and `related` looks at the group's other topics.
 //! - `wrong_sends` opens the messages again that a wrong mapping has closed.
 
+mod evidence;
 pub mod inspector;
 pub mod positions;
 mod related;
@@ -17,8 +18,9 @@ mod rules;
 pub mod share_group;
 pub mod wrong_sends;
 
-pub use self::related::{Observed, OtherTopic, Related, RelatedCache, retrying_group};
-pub use self::rules::{Claims, Evidence, RENAME, judge};
+pub use self::evidence::{Counted, Evidence, Lookups, Subject, Verifier, has_seen_topic};
+pub use self::related::{OtherTopic, Related, retrying_group};
+pub use self::rules::{Claims, RENAME, judge, names_ledger};
 use crate::api::DlqReason;
 use crate::api::conditions::ConditionStatus;
 
@@ -41,7 +43,7 @@ pub struct Statement {
 }
 
 impl Verdict {
-    fn awaiting(message: impl Into<String>) -> Self {
+    pub fn awaiting(message: impl Into<String>) -> Self {
         Self::Unknown(Statement::new(DlqReason::AwaitingEvidence, message))
     }
 
@@ -76,7 +78,7 @@ impl Verdict {
 }
 
 impl Statement {
-    fn new(reason: DlqReason, message: impl Into<String>) -> Self {
+    pub fn new(reason: DlqReason, message: impl Into<String>) -> Self {
         Self {
             reason,
             message: message.into(),

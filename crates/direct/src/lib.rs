@@ -52,7 +52,9 @@ pub struct Direct {
     settings: Settings,
     admin: Admin,
     cluster_id: String,
-    groups: BTreeMap<String, GroupKind>,
+    groups: Arc<BTreeMap<String, GroupKind>>,
+    /// The name that the ledger has or would have.
+    ledger_topic: String,
     /// Looking up a group makes Kafka create its topic for offsets, if that is missing.
     has_offsets_topic: bool,
     /// Has the registry of the client's configuration, for every queue.
@@ -80,13 +82,14 @@ impl Direct {
     ) -> BoxFuture<'a, Result<Self, String>> {
         Box::pin(async move {
             let config = ClientConfig::load(servers, file)?;
-            let mut direct = Self::open(config).await?;
-            direct.use_ledger(ledger.unwrap_or(DEFAULT_TOPIC)).await?;
+            let ledger = ledger.unwrap_or(DEFAULT_TOPIC);
+            let mut direct = Self::open(config, ledger).await?;
+            direct.use_ledger(ledger).await?;
             Ok(direct)
         })
     }
 
-    async fn open(mut config: ClientConfig) -> Result<Self, String> {
+    async fn open(mut config: ClientConfig, ledger_topic: &str) -> Result<Self, String> {
         let cluster_id;
         (config.kafka, cluster_id) = connection::first_to_respond(&config.kafka).await?;
         let (settings, payload) = (config.kafka.clone(), config.payload());
@@ -114,7 +117,8 @@ impl Direct {
         Ok(Self {
             cluster_id,
             has_offsets_topic: !groups.is_empty() || offsets_topic.found().is_some(),
-            groups: groups.into_iter().map(|it| (it.id, it.kind)).collect(),
+            groups: Arc::new(groups.into_iter().map(|it| (it.id, it.kind)).collect()),
+            ledger_topic: ledger_topic.into(),
             backlogs: Backlogs::new(&services.ledger.topic),
             settings,
             admin,

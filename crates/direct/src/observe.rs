@@ -6,7 +6,6 @@ use crate::{Direct, MAX_AGE, cannot_read};
 use jiff::Timestamp;
 use redrive_api::conditions::{self, ConditionStatus};
 use redrive_api::{Backlog, BrokerStatus, DlqReason, SourceStatus, Time, TopicStatus};
-use redrive_core::queue::positions::PositionCheck;
 use redrive_core::queue::scope::Scope;
 use redrive_core::queue::topics::{full_spans, has_original_timestamps, log_ranges};
 use redrive_core::queue::{Queue, sources};
@@ -16,7 +15,6 @@ use redrive_kafka::admin::{OffsetSpec, Topic, TopicLookup, required_acl};
 use redrive_kafka::share_groups::GroupKind;
 use redrive_kafka::{Span, TopicPartition, topic_id_text};
 use std::collections::BTreeSet;
-use std::sync::Arc;
 use std::time::Duration;
 
 pub struct QueueSurvey {
@@ -26,8 +24,6 @@ pub struct QueueSurvey {
     pub spans: Vec<Span>,
     /// The topics on which the group has offsets, or `None` if ACLs hide them.
     pub committed: Option<BTreeSet<String>>,
-    pub sources: BTreeSet<String>,
-    pub positions: Option<Arc<PositionCheck>>,
 }
 
 impl QueueSurvey {
@@ -87,8 +83,6 @@ pub async fn observe(direct: &Direct, manifest: &mut Manifest) -> Result<QueueSu
         topic: topic.clone(),
         spans: Vec::new(),
         committed,
-        sources,
-        positions: None,
     };
     if let Some(topic) = topic.found() {
         add_topic(&mut survey, topic, manifest).await?;
@@ -129,8 +123,9 @@ async fn add_topic(
             max_age: MAX_AGE,
             unexpected: &Default::default(),
         };
-        let check = Box::pin(positions::check(request)).await;
-        survey.positions = Some(check.map_err(cannot_read)?);
+        Box::pin(positions::check(request))
+            .await
+            .map_err(cannot_read)?;
     }
 
     let original_timestamps = has_original_timestamps(&Scope::new(queue)).await;

@@ -10,11 +10,10 @@ use redrive_api::{
 use redrive_core::backlog::open_ranges;
 use redrive_core::message::Answer;
 use redrive_core::query::discover;
-use redrive_core::queue::samples::{SampleCache, Samples};
-use redrive_core::queue::{readers, sources};
+use redrive_core::queue::readers;
 use redrive_core::time::now;
 use redrive_core::verify::share_group::{self, ShareEvidence};
-use redrive_core::verify::{self, Claims, Evidence, Observed, RelatedCache, Statement, Verdict};
+use redrive_core::verify::{self, Claims, Counted, Lookups, Statement, Subject, Verdict, Verifier};
 use redrive_kafka::admin::TopicLookup;
 use redrive_kafka::config::TOPIC_NAME;
 use redrive_kafka::share_groups::GroupKind;
@@ -28,9 +27,13 @@ pub async fn verify(direct: &Direct, mut manifest: Manifest) -> Result<Condition
     let verdict = match &manifest {
         Manifest::Share(queue) => of_share_group(direct, queue).await?,
         Manifest::Consumer(queue) => {
-            let queue = queue.clone();
-            let survey = observe::observe(direct, &mut manifest).await?;
-            Box::pin(of_application(direct, &queue, &survey)).await?
+            if let Some(statement) = verify::names_ledger(&queue.spec, &direct.ledger_topic) {
+                Verdict::Contradicted(vec![statement])
+            } else {
+                let queue = queue.clone();
+                let survey = observe::observe(direct, &mut manifest).await?;
+                Box::pin(of_application(direct, &queue, &survey)).await?
+            }
         }
     };
     let (status, reason, message) = verdict.condition();
@@ -59,7 +62,7 @@ async fn of_share_group(direct: &Direct, queue: &ShareGroupDLQ) -> Result<Verdic
         }
     }
     let evidence = ShareEvidence {
-        groups: &direct.groups.clone().into_iter().collect(),
+        groups: &(*direct.groups).clone().into_iter().collect(),
         without_dlq: &without_dlq,
         // Only the operator knows which groups have a queue.
         uncovered: &[],
@@ -124,67 +127,41 @@ async fn of_application(
     object: &ConsumerGroupDLQ,
     survey: &QueueSurvey,
 ) -> Result<Verdict, String> {
-    let QueueSurvey {
-        queue,
-        spans,
-        committed,
-        ..
-    } = survey;
-    let cache = SampleCache::default();
-    let samples = match &survey.topic {
-        TopicLookup::Found(topic) => {
-            let samples = cache.get(&direct.settings, object, topic, spans, MAX_AGE);
-            samples.await.map_err(cannot_read)?
-        }
+    let queue = &survey.queue;
+    match survey.topic {
         TopicLookup::NotAuthorized => return Err(observe::denied(&queue.dead_letter_topic)),
         TopicLookup::Invalid => return Err("spec.topic.name is not a valid topic name.".into()),
-        TopicLookup::Missing => Samples::default(),
-    };
-
-    let read = committed.clone().unwrap_or_default();
-    let is_source_topic =
-        sources::holds_input(&queue.dead_letter_topic, &samples, &read, &survey.sources);
-    // A mistyped name may lead to a large topic of ordinary records, which must not be scanned.
-    let mut open = None;
-    if !is_source_topic && samples.mismatch().is_none() && !samples.formats.is_empty() {
-        open = direct.backlogs.count_within(queue, COUNT_TIMEOUT).await;
+        TopicLookup::Found(_) | TopicLookup::Missing => {}
     }
-    let has_cycle = read.contains(&queue.dead_letter_topic)
-        && open.as_ref().is_some_and(|open| {
-            let evidence = direct.backlogs.tracker(queue, open.dlq_id).latest();
-            evidence.cycled.is_some()
-        });
-    let observed = Observed {
+    let subject = Subject {
         object,
-        queue,
-        committed: &read,
-        spans,
-        samples: &samples,
-        has_cycle,
+        groups: &direct.groups,
+        are_all_groups_known: are_all_groups_known(direct).await?,
+        topic: &survey.topic,
+        spans: Some(&survey.spans),
+        committed: survey.committed.as_ref(),
+    };
+    let lookups = Lookups {
+        settings: &direct.settings,
+        queue: Some(queue),
+        backlogs: &direct.backlogs,
         max_age: MAX_AGE,
     };
-
-    let evidence = Evidence {
-        groups: &direct.groups,
-        committed: committed.as_ref(),
-        are_all_groups_known: are_all_groups_known(direct).await?,
-        has_had_records: Some(spans.iter().any(|span| span.until > 0)),
-        is_source_topic,
-        has_cycle,
-        samples: &samples,
-        unowned: &open
-            .as_ref()
-            .map(|it| it.other_owners.clone())
-            .unwrap_or_default(),
-        open: &open.as_deref().map(open_ranges).unwrap_or_default(),
-        are_positions_pending: false,
-        positions: survey.positions.as_ref().map(|check| &check.report),
-        related: &RelatedCache::default().get(&observed, &cache).await,
+    let count = async {
+        survey.topic.found()?;
+        let open = direct.backlogs.count_within(queue, COUNT_TIMEOUT).await?;
+        Some(Counted {
+            unowned: open.other_owners.clone(),
+            open: open_ranges(&open),
+        })
     };
+    let evidence = Verifier::default().gather(&subject, &lookups, count).await;
+    if let Some(error) = &evidence.sample_error {
+        return Err(cannot_read(error));
+    }
     let claims = Claims {
-        spec: &object.spec,
-        namespace: object.queue_namespace(),
         declared_at: now(),
+        ..Claims::of(object)
     };
     let verdict = verify::judge(&claims, &evidence);
     // A new service has neither a group nor a topic yet, and its name may resemble an old one's.

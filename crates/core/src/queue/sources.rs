@@ -43,13 +43,13 @@ pub fn of_application(
 
 /// Whether the declared dead-letter topic holds the group's input.
 pub fn holds_input(
-    topic: &str,
+    spec: &ConsumerGroupDLQSpec,
     samples: &Samples,
     committed: &BTreeSet<String>,
-    sources: &BTreeSet<String>,
 ) -> bool {
+    let sources = of_application(spec, committed);
     // A group with other sources may read its own dead letters, in a format that is unknown.
     let is_only_input = sources.is_empty() && matches!(samples.mismatch(), Some((_, None)));
     // A format without coordinates accepts any record as a dead letter.
-    committed.contains(topic) && (is_only_input || samples.all_lack_coordinates())
+    committed.contains(&spec.topic.name) && (is_only_input || samples.all_lack_coordinates())
 }

@@ -28,7 +28,7 @@ const SETTLED_FOR: Duration = Duration::from_mins(5);
 /// Leaves time to find out that each of the other topics does not respond.
 const TIMEOUT: Duration = Duration::from_secs(25);
 
-/// What a reconcile has read already.
+/// What has been read already.
 pub struct Observed<'a> {
     pub object: &'a ConsumerGroupDLQ,
     pub queue: &'a Queue,

@@ -5,15 +5,12 @@ mod group;
 mod mapping;
 mod sources;
 
-use super::{Related, Statement, Verdict};
+use super::{Evidence, Statement, Verdict};
 use crate::api::text::shell_quote;
-use crate::api::{AutoReplay, ConsumerGroupDLQSpec, OpenRange};
-use crate::backlog::OtherOwners;
+use crate::api::{AutoReplay, ConsumerGroupDLQ, ConsumerGroupDLQSpec, DlqReason, QueueResource};
 use crate::kafka::share_groups::GroupKind;
-use crate::queue::positions::PositionReport;
-use crate::queue::samples::Samples;
 use crate::time::Millis;
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::BTreeSet;
 
 /// The group and the topic are immutable. This replaces the queue, whichever tool applies it.
 pub const RENAME: &str = "change metadata.name to get a new queue, then delete the old one";
@@ -29,30 +26,7 @@ pub struct Claims<'a> {
     pub declared_at: Millis,
 }
 
-#[derive(Clone, Copy)]
-pub struct Evidence<'a> {
-    pub groups: &'a BTreeMap<String, GroupKind>,
-    /// The topics on which the group has offsets, or `None` if ACLs hide the group.
-    pub committed: Option<&'a BTreeSet<String>>,
-    /// Whether no ACL can hide a group.
-    pub are_all_groups_known: bool,
-    /// Whether the dead-letter topic has ever had a record. `None` if that cannot be read.
-    pub has_had_records: Option<bool>,
-    /// Whether it holds the group's input instead.
-    pub is_source_topic: bool,
-    /// Whether the group has failed on one of its own dead letters.
-    pub has_cycle: bool,
-    pub samples: &'a Samples,
-    /// The dead letters in the topic that no queue owns.
-    pub unowned: &'a OtherOwners,
-    pub open: &'a [OpenRange],
-    /// Whether the format needs samples of its positions, and none could be read.
-    pub are_positions_pending: bool,
-    pub positions: Option<&'a PositionReport>,
-    pub related: &'a Related,
-}
-
-type Rule = fn(&Claims<'_>, &Evidence<'_>) -> Vec<Statement>;
+type Rule = fn(&Claims<'_>, &Evidence) -> Vec<Statement>;
 
 /// The first contradiction gives the condition its reason, so causes come before their effects.
 const RULES: &[Rule] = &[
@@ -74,7 +48,7 @@ const RULES: &[Rule] = &[
     sources::unlisted_retry_topics,
 ];
 
-pub fn judge(claims: &Claims<'_>, evidence: &Evidence<'_>) -> Verdict {
+pub fn judge(claims: &Claims<'_>, evidence: &Evidence) -> Verdict {
     let contradictions: Vec<_> = RULES
         .iter()
         .flat_map(|rule| rule(claims, evidence))
@@ -109,7 +83,7 @@ pub fn judge(claims: &Claims<'_>, evidence: &Evidence<'_>) -> Verdict {
             "{topic} has no dead letter of group {group_id} to check the spec against{advice}"
         ));
     }
-    match evidence.positions {
+    match evidence.position_report() {
         None if evidence.are_positions_pending => {
             Verdict::awaiting("the dead letters have not been compared with their originals yet")
         }
@@ -124,7 +98,30 @@ pub fn judge(claims: &Claims<'_>, evidence: &Evidence<'_>) -> Verdict {
     }
 }
 
-impl Claims<'_> {
+/// Nothing is read for such a queue, so this comes before any evidence.
+pub fn names_ledger(spec: &ConsumerGroupDLQSpec, ledger: &str) -> Option<Statement> {
+    let retry_topics = spec.retry_topics.iter().map(|retry| &retry.name);
+    let mut topics = retry_topics
+        .chain(&spec.source_topics)
+        .chain([&spec.topic.name]);
+    topics.any(|topic| topic == ledger).then(|| {
+        let message = format!(
+            "{ledger} is Redrive's ledger. Name only the application's own topics in the spec"
+        );
+        Statement::new(DlqReason::InvalidTopicName, message)
+    })
+}
+
+impl<'a> Claims<'a> {
+    pub fn of(object: &'a ConsumerGroupDLQ) -> Self {
+        let created = object.metadata.creation_timestamp.as_ref();
+        Self {
+            spec: &object.spec,
+            namespace: object.queue_namespace(),
+            declared_at: created.map_or(0, |time| time.0.as_millisecond()),
+        }
+    }
+
     /// For an existing queue, `create` changes nothing and prints the format of its dead letters.
     pub fn detect_format_command(&self) -> String {
         format!(
@@ -136,7 +133,7 @@ impl Claims<'_> {
     }
 }
 
-impl Evidence<'_> {
+impl Evidence {
     /// The topics that the group is known to read.
     fn read_topics(&self, claims: &Claims<'_>) -> BTreeSet<&String> {
         let group = &claims.spec.group_id;
@@ -146,7 +143,7 @@ impl Evidence<'_> {
             .iter()
             .filter(|reader| reader.group == *group);
         let mut topics: BTreeSet<_> = own.flat_map(|reader| &reader.topics).collect();
-        topics.extend(self.committed.into_iter().flatten());
+        topics.extend(self.committed.iter().flatten());
         topics.extend(self.related.assigned.get(group).into_iter().flatten());
         topics.remove(&claims.spec.topic.name);
         topics

@@ -1,19 +1,18 @@
 //! Reads the current state from Kafka. All decisions are left to `plan`.
 
-mod evidence;
-
-pub use self::evidence::SpecEvidence;
 use super::KIND;
 use super::plan::duplicates::is_duplicate;
 use crate::api::{ConsumerGroupDLQ, QueueResource};
 use crate::connect::ConnectError;
 use crate::controllers::context::Context;
-use crate::controllers::queue::common::observe::snapshot::{BacklogStats, Denials, QueueState};
+use crate::controllers::queue::common::observe::snapshot::{
+    BacklogStats, Denials, OpenCount, QueueState,
+};
 use crate::controllers::queue::common::observe::sources::describe_sources;
 use crate::controllers::queue::common::observe::{CountService, backlog, schema_health};
+use crate::controllers::queue::common::plan::replayable::hidden_readers;
 use crate::controllers::queue_cache::{QueueKey, Target};
 use crate::kafka::admin::{Admin, AdminError, ConfigNames, Configs, TopicLookup};
-use crate::kafka::reader::ReadError;
 use crate::kafka::settings::Settings;
 use crate::kafka::share_groups::GroupKind;
 use crate::kafka::{TopicId, config};
@@ -21,12 +20,12 @@ use redrive_core::cache::Cache;
 use redrive_core::payload::schemas::SchemaHealth;
 use redrive_core::queue::related::TopicFinder;
 use redrive_core::queue::replayable::Prerequisites;
-use redrive_core::queue::samples::{SampleCache, Samples};
 use redrive_core::queue::topics::TIMESTAMP_TYPE;
 use redrive_core::queue::{Queue, sources};
 use redrive_core::time::{Millis, now};
-use redrive_core::verify::RelatedCache;
-use redrive_core::verify::positions::needs_samples;
+use redrive_core::verify::{
+    Counted, Evidence, Lookups, Statement, Subject, Verifier, names_ledger,
+};
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 use std::time::Duration;
@@ -44,8 +43,7 @@ const TOPIC_CONFIGS: [&str; 6] = [
 pub struct Caches {
     pub counts: CountService,
     clusters: Cache<Settings, Result<Arc<ClusterInfo>, AdminError>>,
-    samples: SampleCache,
-    related: RelatedCache,
+    verifier: Verifier,
 }
 
 impl Caches {
@@ -53,8 +51,7 @@ impl Caches {
         Self {
             counts,
             clusters: Cache::default(),
-            samples: SampleCache::default(),
-            related: RelatedCache::default(),
+            verifier: Verifier::default(),
         }
     }
 }
@@ -74,15 +71,13 @@ pub enum ObserveError {
     NotConnected(ConnectError),
     Failed(AdminError),
     /// The spec names the ledger, so nothing was read.
-    NamesLedger {
-        ledger: String,
-    },
+    NamesLedger(Statement),
 }
 
 #[derive(Clone, Default)]
 pub struct ClusterInfo {
     pub id: String,
-    pub groups: BTreeMap<String, GroupKind>,
+    pub groups: Arc<BTreeMap<String, GroupKind>>,
     /// The ledger topic's ID, if the topic exists.
     pub ledger: Option<TopicId>,
     /// The ledger topic's name, if ACLs hide whether it exists.
@@ -112,12 +107,11 @@ pub struct KafkaState {
     /// `None` if they cannot be read.
     pub topic_configs: Option<Configs>,
     pub backlog: Option<BacklogStats>,
-    pub samples: Result<Samples, ReadError>,
     /// The authorization error, if ACLs hide the group's offsets.
     pub group_error: Option<AdminError>,
     /// The topics on which the group has offsets.
     pub committed: BTreeSet<String>,
-    pub evidence: SpecEvidence,
+    pub evidence: Evidence,
     /// The declared source topics, or else those on which the group has offsets.
     pub sources: BTreeSet<String>,
     pub source_configs: BTreeMap<String, Configs>,
@@ -128,11 +122,15 @@ pub struct KafkaState {
 }
 
 impl KafkaState {
-    /// Whether the topic holds the group's input.
-    pub fn is_source_topic(&self) -> bool {
-        self.samples.as_ref().is_ok_and(|samples| {
-            sources::holds_input(&self.topic_name, samples, &self.committed, &self.sources)
-        })
+    pub fn subject<'a>(&'a self, object: &'a ConsumerGroupDLQ) -> Subject<'a> {
+        Subject {
+            object,
+            groups: &self.cluster.groups,
+            are_all_groups_known: hidden_readers(&self.state()).is_none(),
+            topic: &self.topic,
+            spans: self.backlog.as_ref().map(|stats| &stats.spans[..]),
+            committed: self.group_error.is_none().then_some(&self.committed),
+        }
     }
 
     pub fn state(&self) -> QueueState<'_> {
@@ -203,15 +201,8 @@ async fn observe_kafka(
 ) -> Result<Box<KafkaState>, ObserveError> {
     let spec = &object.spec;
     let ledger = &context.config.ledger_topic;
-    let retry_topics = spec.retry_topics.iter().map(|retry| &retry.name);
-    if retry_topics
-        .chain(&spec.source_topics)
-        .chain([&spec.topic.name])
-        .any(|topic| topic == ledger)
-    {
-        return Err(ObserveError::NamesLedger {
-            ledger: ledger.clone(),
-        });
+    if let Some(statement) = names_ledger(spec, ledger) {
+        return Err(ObserveError::NamesLedger(statement));
     }
     let settings = context
         .connections
@@ -234,12 +225,6 @@ async fn observe_kafka(
         .access
         .get(context, object, &settings, &kafka.topic)
         .await;
-    if let (Some(topic), Some(stats)) = (kafka.topic.found(), &kafka.backlog) {
-        let samples = caches
-            .samples
-            .get(&settings, object, topic, &stats.spans, max_age);
-        kafka.samples = Box::pin(samples).await;
-    }
 
     let queue = Queue::resolve(
         object,
@@ -250,51 +235,56 @@ async fn observe_kafka(
     let queue = queue
         .filter(|queue| queue.cluster_id == kafka.cluster.id)
         .map(Box::new);
-    // A new queue has no status to resolve yet, and must not pass for verified meanwhile.
-    kafka.evidence.needs_positions = queue.as_deref().is_none_or(needs_samples);
-    // The count depends on what the samples show, so they come first.
-    if let (Some(queue), false) = (&queue, kafka.is_source_topic()) {
-        kafka.evidence.positions = evidence::positions(queue, &kafka, max_age).await;
-    }
-    // A mistyped name may lead to a large topic of ordinary records, which must not be scanned.
-    if kafka.is_source_topic()
-        || !kafka
-            .samples
-            .as_ref()
-            .is_ok_and(|samples| samples.mismatch().is_none())
-    {
+    let lookups = Lookups {
+        settings: &settings,
+        queue: queue.as_deref(),
+        backlogs: &context.backlogs,
+        max_age,
+    };
+    let mut backlog = kafka.backlog.clone();
+    let count = count(
+        context,
+        caches,
+        object,
+        settings.clone(),
+        &kafka,
+        &mut backlog,
+    );
+    let subject = kafka.subject(object);
+    let evidence = Box::pin(caches.verifier.gather(&subject, &lookups, count)).await;
+    (kafka.evidence, kafka.backlog) = (evidence, backlog);
+    if !kafka.evidence.may_count() {
         caches.counts.forget(&QueueKey::of(object));
-    } else {
-        count(context, caches, object, settings, &mut kafka).await;
-    }
-    if let Some(queue) = &queue {
-        kafka.evidence.has_cycle = evidence::has_cycle(context, queue, &kafka);
-        kafka.evidence.related = evidence::related(caches, object, queue, &kafka, max_age).await;
     }
     Ok(kafka)
 }
 
+/// Adds the open messages to `backlog`.
 async fn count(
     context: &Context,
     caches: &Caches,
     object: &ConsumerGroupDLQ,
     settings: Settings,
-    kafka: &mut KafkaState,
-) {
+    kafka: &KafkaState,
+    backlog: &mut Option<BacklogStats>,
+) -> Option<Counted> {
     let counts = &caches.counts;
-    let Some(view) = counts
+    let view = counts
         .ledger_view(context, object, &settings, &kafka.state())
-        .await
-    else {
-        return;
-    };
+        .await?;
     let open = counts
         .count(context, object, settings, &kafka.state(), &view)
         .await;
-    if let Some(stats) = &mut kafka.backlog {
-        stats.open = open;
-        stats.pack_bytes_per_day = view.pack_bytes_per_day;
-    }
+    let stats = backlog.as_mut()?;
+    stats.open = open;
+    stats.pack_bytes_per_day = view.pack_bytes_per_day;
+    let OpenCount::Counted { summary, .. } = &stats.open else {
+        return None;
+    };
+    Some(Counted {
+        unowned: summary.other_owners.clone(),
+        open: summary.ranges.clone(),
+    })
 }
 
 async fn read_cluster(
@@ -311,10 +301,12 @@ async fn read_cluster(
     )?;
     Ok(Arc::new(ClusterInfo {
         id,
-        groups: groups
-            .into_iter()
-            .map(|group| (group.id, group.kind))
-            .collect(),
+        groups: Arc::new(
+            groups
+                .into_iter()
+                .map(|group| (group.id, group.kind))
+                .collect(),
+        ),
         ledger: lookup.found().map(|topic| topic.id),
         hidden_ledger: (lookup == TopicLookup::NotAuthorized).then(|| ledger.to_owned()),
         cleartext_warning: settings.cleartext_warning(),
@@ -356,17 +348,15 @@ async fn read_kafka_state(
         }
         other => (other, None, None),
     };
-    let samples = Ok(Samples::default());
     Ok(KafkaState {
         cluster,
         topic_name,
         topic,
         topic_configs,
         backlog,
-        samples,
         group_error,
         committed,
-        evidence: SpecEvidence::default(),
+        evidence: Evidence::default(),
         sources,
         source_configs: described.configs,
         source_ids: described.ids,

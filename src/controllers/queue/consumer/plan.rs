@@ -28,7 +28,7 @@ use crate::kafka::{ErrorKind, topic_id_text};
 use redrive_core::format::Format;
 use redrive_core::queue::topics::TIMESTAMP_TYPE;
 use redrive_core::typos::is_likely_typo;
-use redrive_core::verify::{RENAME, Verdict};
+use redrive_core::verify::{RENAME, Verdict, has_seen_topic};
 
 /// The status to report.
 #[derive(Debug)]
@@ -81,14 +81,11 @@ pub fn plan(object: &ConsumerGroupDLQ, observed: &ConsumerQueueObservation) -> P
         Ok(kafka) => plan_with_state(object, observed, kafka),
         Err(ObserveError::NotConnected(error)) => retry(Check::connect_error(error)),
         Err(ObserveError::Failed(error)) => retry(Check::kafka_error(error)),
-        Err(ObserveError::NamesLedger { ledger }) => {
-            let message = format!(
-                "{ledger} is Redrive's ledger. Name only the application's own topics in the spec"
-            );
+        Err(ObserveError::NamesLedger(statement)) => {
             // Without a topic in the status, no query or replay can use the queue.
             Plan {
                 topic: StatusUpdate::Clear,
-                ..unobserved(object, Check::stalled(Reason::InvalidTopicName, message))
+                ..unobserved(object, statement.clone().into())
             }
         }
     };
@@ -122,7 +119,7 @@ fn plan_with_state(
     if let Some(changed) = check_cluster_id(object, &state) {
         return unobserved(object, changed);
     }
-    let verdict = verification::verdict(object, kafka);
+    let verdict = verification::verdict(object, &kafka.evidence);
     let topic = tolerate(object, check_topic(object, kafka, &verdict));
     // Without a topic in the status, queries and replays report the cause instead of finding
     // nothing.
@@ -225,13 +222,6 @@ fn tolerate(object: &ConsumerGroupDLQ, topic: Check) -> Check {
     }
 }
 
-fn has_seen_topic(object: &ConsumerGroupDLQ) -> bool {
-    object
-        .status
-        .as_ref()
-        .is_some_and(|status| status.topic_seen || status.topic.is_some())
-}
-
 fn check_topic(object: &ConsumerGroupDLQ, kafka: &KafkaState, verdict: &Verdict) -> Check {
     let name = &kafka.topic_name;
     // A topic is often missing because another one was meant, or another kind of queue.
@@ -284,17 +274,15 @@ fn check_records(kafka: &KafkaState, verdict: &Verdict) -> Check {
     let unreadable = verdict
         .contradiction(Reason::SameAsSource)
         .or(verdict.contradiction(Reason::FormatMismatch));
-    match (&kafka.samples, unreadable) {
-        (Err(error), _) if error.kind() == ErrorKind::Denied => {
+    match (&kafka.evidence.sample_error, unreadable) {
+        (Some(error), _) if error.kind() == ErrorKind::Denied => {
             Check::stalled(Reason::NotAuthorized, error.to_string())
         }
-        (Err(error), _) => {
+        (Some(error), _) => {
             Check::progressing(Reason::KafkaRefused, format!("{error}. Redrive will retry"))
         }
-        (Ok(_), Some(cause)) => Check::stalled(cause.reason, &cause.message),
-        (Ok(_), None) => {
-            Check::passed(Reason::Exists, format!("topic {} exists", kafka.topic_name))
-        }
+        (None, Some(cause)) => Check::stalled(cause.reason, &cause.message),
+        (None, None) => Check::passed(Reason::Exists, format!("topic {} exists", kafka.topic_name)),
     }
 }
 

@@ -8,7 +8,7 @@ use crate::time::Millis;
 use crate::verify::{OtherTopic, Statement};
 use std::collections::BTreeSet;
 
-pub(super) fn holds_input(claims: &Claims<'_>, evidence: &Evidence<'_>) -> Vec<Statement> {
+pub(super) fn holds_input(claims: &Claims<'_>, evidence: &Evidence) -> Vec<Statement> {
     if !evidence.is_source_topic {
         return Vec::new();
     }
@@ -23,7 +23,7 @@ pub(super) fn holds_input(claims: &Claims<'_>, evidence: &Evidence<'_>) -> Vec<S
     vec![Statement::new(Reason::SameAsSource, message)]
 }
 
-pub(super) fn holds_retries(claims: &Claims<'_>, evidence: &Evidence<'_>) -> Vec<Statement> {
+pub(super) fn holds_retries(claims: &Claims<'_>, evidence: &Evidence) -> Vec<Statement> {
     let Some(group) = &evidence.related.retrying_group else {
         return Vec::new();
     };
@@ -35,7 +35,7 @@ pub(super) fn holds_retries(claims: &Claims<'_>, evidence: &Evidence<'_>) -> Vec
     vec![Statement::new(Reason::TopicMismatch, message)]
 }
 
-pub(super) fn cycle(claims: &Claims<'_>, evidence: &Evidence<'_>) -> Vec<Statement> {
+pub(super) fn cycle(claims: &Claims<'_>, evidence: &Evidence) -> Vec<Statement> {
     let (group, topic) = (&claims.spec.group_id, &claims.spec.topic.name);
     let assigned = evidence.related.assigned.get(group);
     if !evidence.has_cycle || !assigned.is_some_and(|topics| topics.contains(topic)) {
@@ -49,14 +49,14 @@ pub(super) fn cycle(claims: &Claims<'_>, evidence: &Evidence<'_>) -> Vec<Stateme
     vec![Statement::new(Reason::DeadLetterCycle, message)]
 }
 
-pub(super) fn failures_elsewhere(claims: &Claims<'_>, evidence: &Evidence<'_>) -> Vec<Statement> {
+pub(super) fn failures_elsewhere(claims: &Claims<'_>, evidence: &Evidence) -> Vec<Statement> {
     let (Some(other), false) = (
         with_new_failures(claims, evidence),
         evidence.is_source_topic,
     ) else {
         return Vec::new();
     };
-    let (samples, topic) = (evidence.samples, &claims.spec.topic.name);
+    let (samples, topic) = (&evidence.samples, &claims.spec.topic.name);
     let alternative = if samples.formats.is_empty() {
         String::new()
     } else if samples.failures.is_empty() {
@@ -73,7 +73,7 @@ pub(super) fn failures_elsewhere(claims: &Claims<'_>, evidence: &Evidence<'_>) -
 }
 
 /// Groups may share a topic, but hardly one that is named for a source which they do not read.
-pub(super) fn belongs_to_others(claims: &Claims<'_>, evidence: &Evidence<'_>) -> Vec<Statement> {
+pub(super) fn belongs_to_others(claims: &Claims<'_>, evidence: &Evidence) -> Vec<Statement> {
     let (group, topic) = (&claims.spec.group_id, &claims.spec.topic.name);
     let read = evidence.read_topics(claims);
     let others = evidence.samples.of_others.iter();
@@ -96,7 +96,7 @@ pub(super) fn belongs_to_others(claims: &Claims<'_>, evidence: &Evidence<'_>) ->
     vec![Statement::new(Reason::GroupMismatch, message)]
 }
 
-fn with_new_failures<'a>(claims: &Claims<'_>, evidence: &Evidence<'a>) -> Option<&'a OtherTopic> {
+fn with_new_failures<'a>(claims: &Claims<'_>, evidence: &'a Evidence) -> Option<&'a OtherTopic> {
     let own_failures = evidence.samples.failures.iter();
     let newest_own = own_failures.map(|it| it.timestamp).max();
     let since = newest_own
@@ -115,7 +115,7 @@ fn with_new_failures<'a>(claims: &Claims<'_>, evidence: &Evidence<'a>) -> Option
 /// other group reads its source.
 fn is_own(
     claims: &Claims<'_>,
-    evidence: &Evidence<'_>,
+    evidence: &Evidence,
     topic: &OtherTopic,
     failure: &SampledFailure,
 ) -> bool {

@@ -14,7 +14,7 @@ const MAX_GROUP_BYTES: usize = 249;
 
 /// No framework writes dead letters for a share group by itself. An application's own code may, so
 /// a mapping is contradicted only by the brokers' dead letters for the group.
-pub(super) fn other_kind(claims: &Claims<'_>, evidence: &Evidence<'_>) -> Vec<Statement> {
+pub(super) fn other_kind(claims: &Claims<'_>, evidence: &Evidence) -> Vec<Statement> {
     let spec = claims.spec;
     let is_written_by_brokers = evidence.related.other_topics.iter().any(|topic| {
         names_group(&topic.name, &spec.group_id, &BTreeSet::new())
@@ -35,7 +35,7 @@ pub(super) fn other_kind(claims: &Claims<'_>, evidence: &Evidence<'_>) -> Vec<St
 }
 
 /// A group that has not started is unlisted too, so this needs one that the user may have meant.
-pub(super) fn mistyped(claims: &Claims<'_>, evidence: &Evidence<'_>) -> Vec<Statement> {
+pub(super) fn mistyped(claims: &Claims<'_>, evidence: &Evidence) -> Vec<Statement> {
     let is_named = evidence
         .samples
         .failures
@@ -47,7 +47,7 @@ pub(super) fn mistyped(claims: &Claims<'_>, evidence: &Evidence<'_>) -> Vec<Stat
     Vec::from_iter(unlisted(claims, evidence))
 }
 
-pub(super) fn unlisted(claims: &Claims<'_>, evidence: &Evidence<'_>) -> Option<Statement> {
+pub(super) fn unlisted(claims: &Claims<'_>, evidence: &Evidence) -> Option<Statement> {
     let group = &claims.spec.group_id;
     if evidence.groups.contains_key(group) || evidence.committed.is_none() {
         return None;
@@ -62,7 +62,7 @@ pub(super) fn unlisted(claims: &Claims<'_>, evidence: &Evidence<'_>) -> Option<S
     Some(Statement::new(Reason::GroupNotSeen, message))
 }
 
-fn suggestion<'a>(claims: &Claims<'_>, evidence: &Evidence<'a>) -> Option<&'a String> {
+fn suggestion<'a>(claims: &Claims<'_>, evidence: &'a Evidence) -> Option<&'a String> {
     let group = &claims.spec.group_id;
     if evidence.groups.contains_key(group) {
         return None;
@@ -77,8 +77,8 @@ fn suggestion<'a>(claims: &Claims<'_>, evidence: &Evidence<'a>) -> Option<&'a St
 
 /// Returns a listed group that sampled dead letters name as their owner. Other names are never
 /// shown, because a wrong mapping can take them from a header with payload data.
-fn sampled_owner<'a>(evidence: &Evidence<'a>) -> Option<&'a String> {
-    let groups = evidence.groups;
+fn sampled_owner<'a>(evidence: &'a Evidence) -> Option<&'a String> {
+    let groups = &evidence.groups;
     evidence.samples.of_others.iter().find_map(|failure| {
         let name = &failure.owner;
         let listed = |id: &str| Some(groups.get_key_value(id)?.0);
@@ -87,7 +87,7 @@ fn sampled_owner<'a>(evidence: &Evidence<'a>) -> Option<&'a String> {
 }
 
 /// Offsets expire, so it takes another reader of a topic to show that the group did not read it.
-pub(super) fn reads_other_topics(claims: &Claims<'_>, evidence: &Evidence<'_>) -> Vec<Statement> {
+pub(super) fn reads_other_topics(claims: &Claims<'_>, evidence: &Evidence) -> Vec<Statement> {
     let spec = claims.spec;
     let read = evidence.read_topics(claims);
     let is_foreign = |topic: &String| {

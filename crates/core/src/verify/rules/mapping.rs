@@ -7,13 +7,15 @@ use crate::queue::positions::{Correction, MappingFault, PositionReport};
 use crate::queue::samples::{SampledFailure, Writer};
 use crate::verify::Statement;
 
-pub(super) fn other_format(claims: &Claims<'_>, evidence: &Evidence<'_>) -> Vec<Statement> {
+pub(super) fn other_format(claims: &Claims<'_>, evidence: &Evidence) -> Vec<Statement> {
     let spec = claims.spec;
     let (Some((cause, writer)), false) = (evidence.samples.mismatch(), evidence.is_source_topic)
     else {
         return Vec::new();
     };
-    let corrections = evidence.positions.map_or(&[][..], |it| &it.unreadable);
+    let corrections = evidence
+        .position_report()
+        .map_or(&[][..], |it| &it.unreadable);
     let remedy = match writer {
         Some(Writer::Application(found)) if spec.custom.is_some() => {
             format!("They have format {found}. Remove spec.custom, and set spec.format: {found}")
@@ -52,9 +54,9 @@ pub(super) fn other_format(claims: &Claims<'_>, evidence: &Evidence<'_>) -> Vec<
 /// a topic, or if no other group reads its source.
 pub(super) fn own_failures_as_those_of_others(
     claims: &Claims<'_>,
-    evidence: &Evidence<'_>,
+    evidence: &Evidence,
 ) -> Vec<Statement> {
-    let (spec, samples) = (claims.spec, evidence.samples);
+    let (spec, samples) = (claims.spec, &evidence.samples);
     let (Some(field), true) = (owner_field(spec), samples.failures.is_empty()) else {
         return Vec::new();
     };
@@ -93,8 +95,9 @@ pub(super) fn own_failures_as_those_of_others(
 }
 
 /// A preset has no field to correct. Its positions are wrong only after a migration.
-pub(super) fn faults(claims: &Claims<'_>, evidence: &Evidence<'_>) -> Vec<Statement> {
-    let (Some(report), DeadLetterFormat::Custom) = (evidence.positions, claims.spec.format) else {
+pub(super) fn faults(claims: &Claims<'_>, evidence: &Evidence) -> Vec<Statement> {
+    let (Some(report), DeadLetterFormat::Custom) = (evidence.position_report(), claims.spec.format)
+    else {
         return Vec::new();
     };
     let is_current = |fault: &&MappingFault| {
@@ -105,8 +108,8 @@ pub(super) fn faults(claims: &Claims<'_>, evidence: &Evidence<'_>) -> Vec<Statem
 }
 
 /// A migration leaves nothing to correct once its messages are closed.
-fn has_open_refuted(report: &PositionReport, evidence: &Evidence<'_>) -> bool {
-    evidence.open.iter().any(|open| {
+fn has_open_refuted(report: &PositionReport, evidence: &Evidence) -> bool {
+    evidence.counted.open.iter().any(|open| {
         let refuted = report.refuted.get(&open.partition);
         refuted.is_some_and(|offsets| offsets.len_within(open.from, open.until) > 0)
     })

@@ -10,7 +10,7 @@ use std::collections::BTreeSet;
 
 /// Returns the first topic that the group cannot be reading, and why. Until the group reads anything,
 /// its topics may be yet to be created.
-fn first_unread(topics: &[String], claims: &Claims<'_>, evidence: &Evidence<'_>) -> Option<String> {
+fn first_unread(topics: &[String], claims: &Claims<'_>, evidence: &Evidence) -> Option<String> {
     let group = &claims.spec.group_id;
     let read = evidence.read_topics(claims);
     if read.is_empty() {
@@ -28,7 +28,7 @@ fn first_unread(topics: &[String], claims: &Claims<'_>, evidence: &Evidence<'_>)
     })
 }
 
-pub(super) fn unread_selection(claims: &Claims<'_>, evidence: &Evidence<'_>) -> Vec<Statement> {
+pub(super) fn unread_selection(claims: &Claims<'_>, evidence: &Evidence) -> Vec<Statement> {
     let selected = selected_topics(claims.spec.auto_replay.as_deref());
     let Some(wrong) = first_unread(selected, claims, evidence) else {
         return Vec::new();
@@ -38,7 +38,7 @@ pub(super) fn unread_selection(claims: &Claims<'_>, evidence: &Evidence<'_>) -> 
     vec![Statement::new(Reason::SourceTopicMismatch, message)]
 }
 
-pub(super) fn wrong_sources(claims: &Claims<'_>, evidence: &Evidence<'_>) -> Vec<Statement> {
+pub(super) fn wrong_sources(claims: &Claims<'_>, evidence: &Evidence) -> Vec<Statement> {
     let spec = claims.spec;
     let Some(wrong) = first_unread(&spec.source_topics, claims, evidence) else {
         return Vec::new();
@@ -56,7 +56,7 @@ pub(super) fn wrong_sources(claims: &Claims<'_>, evidence: &Evidence<'_>) -> Vec
     vec![Statement::new(Reason::SourceTopicMismatch, message)]
 }
 
-pub(super) fn unlisted_sources(claims: &Claims<'_>, evidence: &Evidence<'_>) -> Vec<Statement> {
+pub(super) fn unlisted_sources(claims: &Claims<'_>, evidence: &Evidence) -> Vec<Statement> {
     let spec = claims.spec;
     if spec.source_topics.is_empty() || !wrong_sources(claims, evidence).is_empty() {
         return Vec::new();
@@ -65,6 +65,7 @@ pub(super) fn unlisted_sources(claims: &Claims<'_>, evidence: &Evidence<'_>) -> 
         let mut sampled = evidence.samples.failures.iter();
         sampled.any(|failure| failure.topic.as_ref() == Some(topic))
             || evidence
+                .counted
                 .unowned
                 .iter()
                 .any(|(owner, _)| owner == reader_of(topic))
@@ -97,7 +98,7 @@ fn is_implied(claims: &Claims<'_>, topic: &str) -> bool {
             .is_some_and(|replay| replay.matches(topic))
 }
 
-pub(super) fn wrong_retry_topics(claims: &Claims<'_>, evidence: &Evidence<'_>) -> Vec<Statement> {
+pub(super) fn wrong_retry_topics(claims: &Claims<'_>, evidence: &Evidence) -> Vec<Statement> {
     if evidence.read_topics(claims).is_empty() {
         return Vec::new();
     }
@@ -108,11 +109,11 @@ pub(super) fn wrong_retry_topics(claims: &Claims<'_>, evidence: &Evidence<'_>) -
 
 fn wrong_retry_topic(
     claims: &Claims<'_>,
-    evidence: &Evidence<'_>,
+    evidence: &Evidence,
     retry: &RetryTopic,
 ) -> Option<String> {
     let RetryTopic { name, group_id, .. } = retry;
-    let (spec, related) = (claims.spec, evidence.related);
+    let (spec, related) = (claims.spec, &evidence.related);
     let assigned = related.assigned.get(group_id)?;
     let is_of_application = group_id.starts_with(&spec.group_id);
     let others: BTreeSet<_> = assigned
@@ -151,10 +152,7 @@ fn wrong_retry_topic(
     ))
 }
 
-pub(super) fn unlisted_retry_topics(
-    claims: &Claims<'_>,
-    evidence: &Evidence<'_>,
-) -> Vec<Statement> {
+pub(super) fn unlisted_retry_topics(claims: &Claims<'_>, evidence: &Evidence) -> Vec<Statement> {
     let undeclared = evidence.related.undeclared_retry_topics.first();
     let (Some(RetryTopic { name, group_id, .. }), true) =
         (undeclared, wrong_retry_topics(claims, evidence).is_empty())

@@ -201,6 +201,16 @@ impl Check {
     }
 }
 
+/// A missing topic or broker may appear without a change to the spec.
+impl From<Statement> for Check {
+    fn from(Statement { reason, message }: Statement) -> Self {
+        match reason {
+            Reason::TopicMissing | Reason::UnderReplicated => Self::progressing(reason, message),
+            _ => Self::stalled(reason, message),
+        }
+    }
+}
+
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Warning {
     pub reason: Reason,

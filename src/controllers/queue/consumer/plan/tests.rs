@@ -8,6 +8,7 @@ use crate::kafka::{Span, TopicId, config};
 use redrive_core::backlog::{Deadline, Deletions, Expired};
 use redrive_core::queue::replayable::Prerequisites;
 use redrive_core::queue::samples::{FormatSample, SampledFailure, Samples, Writer};
+use redrive_core::verify::Evidence;
 use serde_json::json;
 use std::sync::Arc;
 
@@ -72,7 +73,7 @@ fn status_after(
     let mut kafka = KafkaState {
         cluster: Arc::new(ClusterInfo {
             id: "c1".into(),
-            groups,
+            groups: Arc::new(groups),
             ..ClusterInfo::default()
         }),
         topic_name: topic.name.clone(),
@@ -89,16 +90,6 @@ fn status_after(
             open,
             ..BacklogStats::default()
         }),
-        samples: Ok(Samples {
-            failures: failures(&samples, |sample| {
-                (*sample == FormatSample::Own).then_some("billing")
-            }),
-            of_others: failures(&samples, |sample| match sample {
-                FormatSample::OtherOwner(name) => Some(name.trim_matches('"')),
-                _ => None,
-            }),
-            formats: samples,
-        }),
         group_error: None,
         committed: ["orders".to_owned()].into(),
         evidence: Default::default(),
@@ -109,6 +100,20 @@ fn status_after(
         prerequisites: Some(Arc::default()),
     };
     change(&mut kafka);
+    let samples = Samples {
+        failures: failures(&samples, |sample| {
+            (*sample == FormatSample::Own).then_some("billing")
+        }),
+        of_others: failures(&samples, |sample| match sample {
+            FormatSample::OtherOwner(name) => Some(name.trim_matches('"')),
+            _ => None,
+        }),
+        formats: samples,
+    };
+    kafka.evidence = Evidence {
+        are_positions_pending: kafka.evidence.are_positions_pending,
+        ..Evidence::new(&kafka.subject(&object), Ok(samples))
+    };
     let observed = ConsumerQueueObservation {
         kafka: Ok(Box::new(kafka)),
         schemas: Default::default(),
@@ -163,13 +168,13 @@ fn each_problem_has_its_reason() {
             ["Ready", "MessageSizeBelowSource"],
         ),
         (
-            |kafka| Arc::make_mut(&mut kafka.cluster).groups.clear(),
+            |kafka| Arc::make_mut(&mut kafka.cluster).groups = Arc::default(),
             ["GroupNotSeen", "GroupNotSeen"],
         ),
         (
             |kafka| {
                 Arc::make_mut(&mut kafka.cluster).groups =
-                    [("billing".into(), GroupKind::Share)].into()
+                    Arc::new([("billing".into(), GroupKind::Share)].into())
             },
             ["Ready", "NoWarnings"],
         ),
@@ -243,7 +248,9 @@ fn only_input_of_a_group_is_a_source_in_any_format() {
     ] {
         let status = status("Streams", vec![mismatch(writer)], |kafka| {
             _ = kafka.committed.insert("orders-dlt".into());
-            kafka.sources.retain(|_| has_other_sources);
+            kafka
+                .committed
+                .retain(|topic| has_other_sources || topic != "orders");
         });
         assert_eq!(reasons(&status)[0], expected);
     }
@@ -427,7 +434,7 @@ fn verdict_stands_while_positions_cannot_be_sampled() {
         (stored("False", "PositionMismatch"), "PositionMismatch"),
     ] {
         let status = status_after(previous, "SmallRye", vec![FormatSample::Own], |kafka| {
-            kafka.evidence.needs_positions = true;
+            kafka.evidence.are_positions_pending = true;
         });
         let verified = conditions::find(&status.conditions, conditions::VERIFIED);
         assert_eq!(verified.expect("the condition").reason, expected);

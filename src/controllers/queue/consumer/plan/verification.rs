@@ -2,53 +2,13 @@
 
 use crate::api::{ConsumerGroupDLQ, DlqReason as Reason, QueueResource, conditions};
 use crate::controllers::queue::common::plan::checks::{Check, Warning};
-use crate::controllers::queue::common::plan::replayable::{hidden_readers, with_obstacles};
+use crate::controllers::queue::common::plan::replayable::with_obstacles;
 use crate::controllers::queue::consumer::observe::KafkaState;
-use crate::kafka::admin::TopicLookup;
-use redrive_core::backlog::OtherOwners;
-use redrive_core::queue::samples::Samples;
 use redrive_core::verify::{self, Claims, Evidence, Statement, Verdict};
 
-pub fn claims(object: &ConsumerGroupDLQ) -> Claims<'_> {
-    let created = object.metadata.creation_timestamp.as_ref();
-    Claims {
-        spec: &object.spec,
-        namespace: object.queue_namespace(),
-        declared_at: created.map_or(0, |time| time.0.as_millisecond()),
-    }
-}
-
-pub fn verdict(object: &ConsumerGroupDLQ, kafka: &KafkaState) -> Verdict {
-    let state = kafka.state();
-    let summary = state.summary();
-    let (no_samples, no_owners) = (Samples::default(), OtherOwners::default());
-    let has_had_records = match (&kafka.topic, &kafka.backlog) {
-        (TopicLookup::Missing, _) => Some(super::has_seen_topic(object)),
-        (_, stats) => stats
-            .as_ref()
-            .map(|stats| stats.spans.iter().any(|span| span.until > 0)),
-    };
-    let evidence = Evidence {
-        groups: &kafka.cluster.groups,
-        committed: kafka.group_error.is_none().then_some(&kafka.committed),
-        are_all_groups_known: hidden_readers(&state).is_none(),
-        has_had_records,
-        is_source_topic: kafka.is_source_topic(),
-        has_cycle: kafka.evidence.has_cycle,
-        samples: kafka.samples.as_ref().unwrap_or(&no_samples),
-        unowned: summary.map_or(&no_owners, |summary| &summary.other_owners),
-        open: summary.map_or(&[], |summary| &summary.ranges),
-        are_positions_pending: kafka.evidence.needs_positions
-            && kafka.evidence.positions.is_none()
-            && kafka
-                .backlog
-                .as_ref()
-                .is_none_or(|stats| stats.messages > 0),
-        positions: kafka.evidence.positions.as_ref().map(|check| &check.report),
-        related: &kafka.evidence.related,
-    };
+pub fn verdict(object: &ConsumerGroupDLQ, evidence: &Evidence) -> Verdict {
     match (
-        verify::judge(&claims(object), &evidence),
+        verify::judge(&Claims::of(object), evidence),
         last_verdict(object),
     ) {
         (Verdict::Unknown(missing), _) if missing.reason == Reason::GroupNotSeen => {

@@ -2,7 +2,6 @@
 //! user.
 
 use super::duplicates;
-use super::verification::claims;
 use crate::api::{Backlog, ConsumerGroupDLQ, DeadLetterFormat, DlqReason as Reason, QueueResource};
 use crate::controllers::queue::common::observe::snapshot::OpenCount;
 use crate::controllers::queue::common::plan::checks::Warning;
@@ -15,6 +14,7 @@ use crate::controllers::queue::common::plan::{
 use crate::controllers::queue::consumer::observe::{ConsumerQueueObservation, KafkaState};
 use crate::kafka::config;
 use redrive_core::queue::samples::FormatSample;
+use redrive_core::verify::Claims;
 
 /// Returns the warnings, most severe first. The first one provides the reason of the Degraded
 /// condition.
@@ -62,13 +62,6 @@ pub fn collect(
     warnings.into_iter().flatten().collect()
 }
 
-fn samples(kafka: &KafkaState) -> &[FormatSample] {
-    kafka
-        .samples
-        .as_ref()
-        .map_or(&[], |samples| &samples.formats)
-}
-
 /// Such records may stand for failed messages, which no other number or list includes.
 fn unreadable_records(object: &ConsumerGroupDLQ, kafka: &KafkaState) -> Option<Warning> {
     let OpenCount::Counted { summary, .. } = &kafka.backlog.as_ref()?.open else {
@@ -92,12 +85,12 @@ fn unreadable_records(object: &ConsumerGroupDLQ, kafka: &KafkaState) -> Option<W
 }
 
 fn format_pending(object: &ConsumerGroupDLQ, kafka: &KafkaState) -> Option<Warning> {
-    (object.is_format_pending() && !samples(kafka).is_empty()).then(|| Warning {
+    (object.is_format_pending() && !kafka.evidence.samples.formats.is_empty()).then(|| Warning {
         reason: Reason::FormatPending,
         message: format!(
             "the queue was created before its first dead letter, so it does not know their \
              format. To detect it, run: {}",
-            claims(object).detect_format_command()
+            Claims::of(object).detect_format_command()
         ),
     })
 }
@@ -105,14 +98,14 @@ fn format_pending(object: &ConsumerGroupDLQ, kafka: &KafkaState) -> Option<Warni
 fn coordinates_missing(object: &ConsumerGroupDLQ, kafka: &KafkaState) -> Option<Warning> {
     // Only the newest record counts, so that the warning ends once the headers are turned on.
     let is_missing = object.spec.format == DeadLetterFormat::Connect
-        && *samples(kafka).first()? == FormatSample::WithoutCoordinates;
+        && *kafka.evidence.samples.formats.first()? == FormatSample::WithoutCoordinates;
     is_missing.then(|| Warning {
         reason: Reason::CoordinatesMissing,
         message: format!(
             "the newest dead letter does not say where it came from or why it failed, so its \
              original may not be found. Set errors.deadletterqueue.context.headers.enable=true on \
              the connector. If no connector writes the topic, run: {}",
-            claims(object).detect_format_command()
+            Claims::of(object).detect_format_command()
         ),
     })
 }
