@@ -539,7 +539,7 @@ async fn defaults_are_applied() {
         &minimal_spec(),
         json!({
             "topic": {"create": "FollowBroker", "adopt": false, "provisioner": "Admin"},
-            "copyRecords": false, "deletionPolicy": "Retain", "suspend": false,
+            "deletionPolicy": "Retain", "suspend": false,
         }),
     );
     assert_eq!(stored["spec"], expected);

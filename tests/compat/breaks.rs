@@ -86,3 +86,8 @@ pub fn is_removed_leaf(leaf: &str) -> bool {
     leaf.ends_with(".preview.problems[].subtype:string")
         || leaf == ".items[].spec.groupConfig.share.isolation.level:string"
 }
+
+/// An omitted `copyRecords` now means copies for a new topic, and no change for any other.
+pub fn has_lost_its_default(field: &str) -> bool {
+    field == "ShareGroupDLQ.spec.copyRecords"
+}

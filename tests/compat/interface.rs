@@ -1,6 +1,6 @@
 //! Manifests, chart values, flags, alerts and runbooks written for the last release keep working.
 
-use super::breaks::{delete_removed_names, uses_removed_name};
+use super::breaks::{delete_removed_names, has_lost_its_default, uses_removed_name};
 use super::plugin::current_plugin;
 use super::{R4FB64C40, assert_preserved};
 use crate::install::chart::{chart, documents};
@@ -61,7 +61,9 @@ fn crd_fields_are_backward_compatible() {
             new["type"] == old["type"] || new["type"].is_null(),
             "{field} changed its type"
         );
-        if !old["default"].is_null() {
+        if has_lost_its_default(field) {
+            assert!(new["default"].is_null(), "{field} has a default");
+        } else if !old["default"].is_null() {
             assert_preserved(&old["default"], &new["default"], field);
         }
         assert!(

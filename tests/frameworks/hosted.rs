@@ -62,7 +62,7 @@ async fn kafka_3_6_with_hosted_limits_replays_envelopes_in_three_commands() {
     )
     .await;
     let connection = format!(
-        "--bootstrap-server 127.0.0.1:{} --sasl-secret login --sasl-mechanism plain",
+        "--bootstrap-server 127.0.0.1:{} --sasl-secret login --sasl-mechanism plain --allow-plaintext",
         kafka.port("TENANT")
     );
     user.expect_output(

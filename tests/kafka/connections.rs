@@ -3,6 +3,7 @@
 
 mod certificates;
 mod cloud;
+mod plaintext;
 mod secret_formats;
 mod strimzi;
 mod user_input;
@@ -144,7 +145,7 @@ impl World {
         let oauth = json!({"tokenEndpoint": tokens.url(path), "scope": "kafka", "caSecret": {"name": "ca"}});
         json!({
             "bootstrapServers": self.secured.address("TOKEN"),
-            "sasl": {"mechanism": "OAUTHBEARER", "secret": {"name": "oauth"}, "oauth": oauth},
+            "sasl": {"mechanism": "OAUTHBEARER", "secret": {"name": "oauth"}, "oauth": oauth, "allowPlaintext": true},
         })
     }
 
@@ -419,7 +420,7 @@ async fn every_authentication_method_connects() {
         "tls": {"caSecret": {"name": "ca"}, "clientSecret": {"name": "client"}},
     });
     let plain = json!({
-        "bootstrapServers": world.secured.address("PLAIN"), "sasl": {"mechanism": "PLAIN", "secret": {"name": "user"}},
+        "bootstrapServers": world.secured.address("PLAIN"), "sasl": {"mechanism": "PLAIN", "secret": {"name": "user"}, "allowPlaintext": true},
     });
     let scram_256 = with(
         world.scram(),

@@ -9,10 +9,12 @@ use kube::Api;
 use kube::api::{DynamicObject, Patch, PatchParams};
 use redrive::api::{ShareGroupDLQ, TopicOrigin, conditions};
 use redrive::kafka::admin::Admin;
+use redrive::kafka::config::COPY_RECORD;
 use redrive::ledger::{Ledger, LedgerSpec};
 use serde_json::{Value, json};
 
 const RETENTION: &str = "retention.ms";
+const UNCLEAN: &str = "unclean.leader.election.enable";
 /// The API keys of CreateTopics, DeleteTopics and CreatePartitions.
 const TOPIC_ADMIN_APIS: [i16; 3] = [19, 20, 37];
 
@@ -175,9 +177,13 @@ async fn topic_is_changed_only_through_kafka_topic() {
     );
     let kafka_topic = strimzi.topic("dlq.made").await.expect("a KafkaTopic");
     let expected = json!({
-        "topicName": "dlq.made", "partitions": 2, "replicas": 1, "config": {RETENTION: "3600000", DLQ_ENABLED: "true"},
+        "topicName": "dlq.made", "partitions": 2, "replicas": 1,
+        "config": {RETENTION: "3600000", DLQ_ENABLED: "true", "max.message.bytes": "1050636", UNCLEAN: "false"},
     });
     assert_eq!(kafka_topic.data["spec"], expected);
+    let clients = strimzi.kafka.clients();
+    let copies = clients.config("GROUP", "made", COPY_RECORD).await;
+    assert_eq!(copies.as_deref(), Some("true"));
     assert_eq!(
         strimzi.config("dlq.made", DLQ_ENABLED).await.as_deref(),
         Some("true")
@@ -264,7 +270,8 @@ async fn topic_is_changed_only_through_kafka_topic() {
         .topic("dlq.made")
         .await
         .map(|topic| topic.data["spec"]["config"].clone());
-    assert_eq!(spec, Some(json!({DLQ_ENABLED: "true"})));
+    let kept = json!({DLQ_ENABLED: "true", "max.message.bytes": "1050636", UNCLEAN: "false"});
+    assert_eq!(spec, Some(kept));
     until(
         "the default",
         || strimzi.config("dlq.made", RETENTION),
@@ -808,7 +815,7 @@ async fn replay_topic_is_created_through_kafka_topic_and_outlives_the_queue() {
     let kafka_topic = strimzi.topic(&topic).await.expect("a KafkaTopic");
     assert_eq!(
         kafka_topic.data["spec"]["config"],
-        json!({"cleanup.policy": "delete", "max.message.bytes": "2000000", "retention.ms": "604800000"})
+        json!({"cleanup.policy": "delete", "max.message.bytes": "2000000", "retention.ms": "604800000", UNCLEAN: "false"})
     );
     assert_eq!(
         kafka_topic.metadata.owner_references.unwrap_or_default(),
@@ -835,4 +842,21 @@ async fn remedy_for_an_unsafe_ledger_names_its_kafka_topic() {
     })
     .await;
     assert!(!message.contains("kafka-configs.sh"), "{message}");
+}
+
+#[tokio::test]
+async fn default_that_a_policy_refuses_is_left_out() {
+    let strimzi = Strimzi::begin_on(super::obstacles::strict_broker().await, "dlq-policed").await;
+    let _operator = strimzi.world.operator("a").await;
+    let _topic_operator = strimzi.topic_operator();
+    for (name, provisioner) in [("policed-a", "Admin"), ("policed-k", "KafkaTopic")] {
+        let topic = json!({"provisioner": provisioner});
+        strimzi.apply(name, topic, json!({})).await;
+        let is_created = |object: &ShareGroupDLQ| {
+            condition(object, conditions::TOPIC_READY).is_some_and(|it| it.reason == "Created")
+        };
+        until("the topic", || strimzi.world.get(name), is_created).await;
+        let retention = strimzi.config(&format!("dlq.{name}"), RETENTION).await;
+        assert_eq!(retention.as_deref(), Some("2592000000"), "{name}");
+    }
 }

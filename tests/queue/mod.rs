@@ -5,6 +5,7 @@ mod backlog;
 mod backup;
 mod brokers;
 mod bulk;
+mod defaults;
 mod deletion;
 mod drift;
 mod invalid_specs;

@@ -205,7 +205,7 @@ async fn key_filter_without_read_acl_blocks() {
         .patch("user", &params, &Patch::Apply(secret))
         .await
         .expect("the Secret is accepted");
-    let sasl = json!({"mechanism": "PLAIN", "secret": {"name": "user"}});
+    let sasl = json!({"mechanism": "PLAIN", "secret": {"name": "user"}, "allowPlaintext": true});
     let kafka = json!({"bootstrapServers": secured.address("PLAIN"), "sasl": sasl});
     let scenario = scenario.add_dead_letters(4, json!({"kafka": kafka})).await;
     for (verb, operation) in [("allow", "ALL"), ("deny", "READ")] {

@@ -157,7 +157,7 @@ impl Service {
         });
         let specific = match self.kind {
             ClientKind::Share => {
-                json!({"topic": {"create": "Always"}, "groupConfig": {"share.auto.offset.reset": "earliest"}})
+                json!({"topic": {"create": "Always"}, "copyRecords": false, "groupConfig": {"share.auto.offset.reset": "earliest"}})
             }
             ClientKind::Spring => json!({"format": "Spring"}),
             ClientKind::Librdkafka => json!({"format": "Custom", "custom": librdkafka::mapping()}),

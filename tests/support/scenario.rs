@@ -279,11 +279,14 @@ impl Scenario {
         );
     }
 
+    /// Applies the ShareGroupDLQ. Copies are off unless a test asks for them, so that most replays
+    /// depend on the original records.
     pub async fn apply_dlq(&self, overrides: Value) {
         let mut spec = json!({
             "kafka": {"bootstrapServers": self.kafka.proxied()},
             "groupId": self.name,
             "topic": {"create": "Always"},
+            "copyRecords": false,
             "groupConfig": {"share.auto.offset.reset": "earliest"},
         });
         merge(&mut spec, overrides);

@@ -189,7 +189,7 @@ async fn service_account_token_is_the_client_assertion() {
     let world = World::begin(name).await;
     let (tokens, user) = (world.token_server().await, with_accounts(&world).await);
     let flags = format!(
-        "--bootstrap-server {} --token-endpoint {} --token-ca-secret ca",
+        "--bootstrap-server {} --token-endpoint {} --token-ca-secret ca --allow-plaintext",
         world.secured.address("TOKEN"),
         tokens.url("/assertion")
     );

@@ -135,7 +135,7 @@ async fn credentials_without_tls_get_a_warning() {
     let world = World::begin("connections-clear").await;
     let tokens = world.token_server().await;
     let address = world.secured.address("PLAIN");
-    let plain = json!({"bootstrapServers": address, "sasl": {"mechanism": "PLAIN", "secret": {"name": "user"}}});
+    let plain = json!({"bootstrapServers": address, "sasl": {"mechanism": "PLAIN", "secret": {"name": "user"}, "allowPlaintext": true}});
     let binding = json!({
         "bootstrapServers": address, "securityProtocol": "SASL_PLAINTEXT", "saslMechanism": "PLAIN",
         "username": USER, "password": PASSWORD,

@@ -258,7 +258,9 @@ async fn cancel_works_without_kafka_credentials() {
     let scenario = Scenario::with_dead_letters(name, 20).await;
     kill_mid_run(&scenario).await;
     scenario
-        .apply_dlq(json!({"kafka": {"sasl": {"mechanism": "PLAIN", "secret": {"name": "gone"}}}}))
+        .apply_dlq(
+            json!({"kafka": {"sasl": {"mechanism": "SCRAM-SHA-512", "secret": {"name": "gone"}}}}),
+        )
         .await;
     let _second = Operator::start(name, &[]).await;
     until_reason(&scenario, "slow", "WaitingForDLQ").await;
