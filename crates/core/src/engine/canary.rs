@@ -23,10 +23,8 @@ use super::settle::offsets::{Settlement, UnsettledCause};
 use crate::api::{StepVerdict, Tolerance};
 use crate::time::Millis;
 
-/// A share group's first step is completed despite returns if it is no larger and no older than
-/// this.
-const MAX_COMPLETED_STEP: u64 = 10;
-const MAX_COMPLETION_TIME: Millis = 15_000;
+/// A step that is to be completed despite returns still stops if a part takes this long.
+const MAX_FAILING_PART_TIME: Millis = 10_000;
 
 /// The canary settings, which are fixed for the whole replay.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -186,6 +184,8 @@ pub struct Canary {
     left_out: u64,
     /// How many messages of the step belong to later parts. `None` if the step is sent whole.
     withheld: Option<u64>,
+    /// Whether the step's later parts are sent even if too many messages have returned.
+    completes_step: bool,
     /// A step that an earlier owner started without sending anything.
     unsent_step: Option<StartedStep>,
     /// The messages of the latest consecutive steps that returned entirely. Small steps count
@@ -209,6 +209,7 @@ impl Canary {
             sent: 0,
             left_out: 0,
             withheld: None,
+            completes_step: false,
             unsent_step: None,
             returned_in_a_row: 0,
         }
@@ -302,7 +303,7 @@ impl Canary {
         }
         self.update_step(observation);
         if self.returns(observation).exceed(self.policy.max_returned)
-            && !self.is_completing_first_step(observation, request, now)
+            && !self.is_completing_step(observation, request, now)
         {
             return self.finish(ReplayVerdict::Returned, Some(StepVerdict::Returned));
         }
@@ -340,6 +341,7 @@ impl Canary {
         self.step = Some(Step::begin(number, size, now));
         self.phase = Phase::Sending;
         self.withheld = None;
+        self.completes_step = false;
         self.unsent_step = None;
     }
 
@@ -354,6 +356,12 @@ impl Canary {
         }
         step.deadline = None;
         self.phase = Phase::Sending;
+    }
+
+    /// Puts off the verdict on returns until the step's last part has its results, for as long as
+    /// each part is quick and nothing else goes wrong.
+    pub fn complete_step_despite_returns(&mut self) {
+        self.completes_step = self.is_in_parts();
     }
 
     /// Counts a batch. `left_out` counts its messages that were unsendable or became
@@ -430,28 +438,27 @@ impl Canary {
         }
     }
 
-    /// One return cannot tell a poison message from a broken consumer, so a small first step goes
-    /// on while its results come quickly. In a consumer group, each failure holds up live traffic.
-    fn is_completing_first_step(
+    fn is_completing_step(
         &self,
         observation: &Observation,
         request: ControlRequest,
         now: Millis,
     ) -> bool {
-        let Some(step) = &self.step else {
-            return false;
-        };
         let current = &observation.current;
-        let is_small_first_step = step.number == 1 && step.size <= MAX_COMPLETED_STEP;
         let is_undisturbed = request == ControlRequest::default()
             && observation.dlq_ready
+            && !observation.extends_deadline
             && current.expired + current.skipped == 0;
-        self.is_in_parts()
-            && !self.policy.needs_whole_step
-            && is_small_first_step
-            && is_undisturbed
-            && step.unsent_count() + current.pending > 0
-            && now - step.started_at < MAX_COMPLETION_TIME.min(self.policy.step_timeout)
+        let is_under_way = match self.phase {
+            Phase::Sending => true,
+            Phase::Settling { deadline, .. } => {
+                let sent_at = deadline - self.policy.step_timeout;
+                self.withheld() + current.pending > 0
+                    && now < deadline.min(sent_at + MAX_FAILING_PART_TIME)
+            }
+            Phase::BetweenSteps | Phase::Finished(_) => false,
+        };
+        self.completes_step && is_undisturbed && is_under_way
     }
 
     fn between_steps(

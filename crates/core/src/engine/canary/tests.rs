@@ -68,9 +68,9 @@ fn after_first_step() -> Canary {
 }
 
 /// A canary that has sent the first message of its first step at time 0.
-fn after_first_part(policy: Policy) -> Canary {
-    let mut canary = Canary::new(policy, 120, true);
-    canary.record_step_started(1, policy.initial_step, 0);
+fn after_first_part() -> Canary {
+    let mut canary = Canary::new(POLICY, 120, true);
+    canary.record_step_started(1, 10, 0);
     canary.record_part_started(1);
     assert_eq!(
         canary.next(&observation(0, 0), no_request(), 0),
@@ -90,7 +90,7 @@ fn all_returned(returned: u64, pending: u64) -> Observation {
 
 #[test]
 fn each_part_waits_for_the_one_before_with_a_deadline_of_its_own() {
-    let mut canary = after_first_part(POLICY);
+    let mut canary = after_first_part();
     let pause = ControlRequest {
         suspend: true,
         cancel: false,
@@ -125,7 +125,7 @@ fn each_part_waits_for_the_one_before_with_a_deadline_of_its_own() {
 
 #[test]
 fn part_that_times_out_ends_the_replay() {
-    let mut canary = after_first_part(POLICY);
+    let mut canary = after_first_part();
     canary.record_part_started(2);
     canary.record_batch(2, 0, 0);
     assert_eq!(
@@ -135,24 +135,28 @@ fn part_that_times_out_ends_the_replay() {
 }
 
 #[test]
-fn only_a_small_and_quick_first_step_of_a_share_group_outlives_a_return() {
+fn step_is_completed_despite_returns_only_on_request_and_while_it_is_quick() {
     let stop = CanaryAction::Finish(ReplayVerdict::Returned);
-    for (needs_whole_step, initial_step, now, expected) in [
-        (false, 10, 1000, CanaryAction::BeginPart),
-        (false, 10, 15_000, stop.clone()),
-        (false, 11, 1000, stop.clone()),
-        (true, 10, 1000, stop.clone()),
+    for (completes, lacks_consumer, now, expected) in [
+        (true, false, 1000, CanaryAction::BeginPart),
+        (true, false, 10_000, stop.clone()),
+        (true, true, 1000, stop.clone()),
+        (false, false, 1000, stop.clone()),
     ] {
-        let policy = Policy {
-            needs_whole_step,
-            initial_step,
-            ..POLICY
+        let mut canary = after_first_part();
+        if completes {
+            canary.complete_step_despite_returns();
+        }
+        let returned = Observation {
+            extends_deadline: lacks_consumer,
+            ..all_returned(1, 0)
         };
-        let action = after_first_part(policy).next(&all_returned(1, 0), no_request(), now);
-        assert_eq!(action, expected, "{policy:?} at {now}");
+        let action = canary.next(&returned, no_request(), now);
+        assert_eq!(action, expected, "{completes}, {lacks_consumer} at {now}");
     }
 
-    let mut canary = after_first_part(POLICY);
+    let mut canary = after_first_part();
+    canary.complete_step_despite_returns();
     canary.record_part_started(9);
     canary.record_batch(9, 0, 0);
     assert_eq!(

@@ -15,6 +15,9 @@ use crate::pace::guard::RunTotals;
 use futures::FutureExt;
 use std::time::Duration;
 
+/// A first step of up to this many messages is a sample, which is judged as a whole.
+const MAX_SAMPLE_SIZE: u64 = 10;
+
 const SETTLING: &str = "the step is fully sent; waiting for the group to settle it";
 const TIMING: &str = "timing the consumer; the rest of the step waits for the messages sent so far";
 const WAITING_FOR_MEMORY: &str =
@@ -183,6 +186,12 @@ impl Run {
                 .record_step_started(number, size, steps.clock.now());
             let first_part = steps.pacer.begin_step(&self.job, size);
             steps.canary.record_part_started(first_part);
+            // One return cannot tell a user whether that message or the consumer is broken. An
+            // application is not asked again, because each failure holds up its live traffic.
+            let is_sample = number == 1 && size <= MAX_SAMPLE_SIZE && !self.job.start.automatic;
+            if is_sample && self.job.commit_rule().is_none() {
+                steps.canary.complete_step_despite_returns();
+            }
             steps.lag_meter = LagMeter::default();
             steps.before_step = self.account.sent.clone();
             steps.before_step.add(&self.account.uncertain);
