@@ -284,6 +284,14 @@ async fn job(
         .backlogs
         .tracker(queue, queue_handle.dead_letter_topic_id);
     let mut policy = inputs.policy;
+    if let Some(group) = &inputs.settling_group
+        && group.kind == SettlingKind::Application
+        && let Some(rule) = &group.commit_rule
+    {
+        // What is sent just after one commit has to outlast the wait for the next.
+        let interval = i64::from(rule.interval_seconds) * 1000;
+        policy.step_timeout = policy.step_timeout.max(interval + interval / 4);
+    }
     if start.automatic {
         // Nobody watches an automatic run, so it sends nothing while any of its messages is
         // unsettled.

@@ -287,8 +287,6 @@ problems! {
     ClusterMayNotBeReady: Replay, Warns, Sends;
     TimestampsImplausible: Replay, Warns, Sends;
     StepTimeoutShort: Replay, Warns, Sends;
-    /// The step timeout is only slightly above the commit interval.
-    NearCommitInterval: Replay, Warns, Sends;
     HiddenReaders: Replay, Warns, Sends;
     PositionsUnverified: Replay, Warns, Sends;
     TopicsUnread: Replay, Warns, Sends;

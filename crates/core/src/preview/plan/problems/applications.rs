@@ -152,21 +152,19 @@ pub(super) fn below_commit_interval(input: &RuleInput<'_>) -> Vec<Finding> {
 
     let timeout = input.request.spec.canary.step_timeout_seconds;
     let interval = application.rule.interval_seconds;
-    // A step that just misses one commit needs the next.
-    if timeout > interval + interval / 4 {
+    if timeout >= interval {
         return Vec::new();
     }
-    let (kind, verb) = if timeout < interval {
-        (ProblemKind::BelowCommitInterval, "would")
-    } else {
-        (ProblemKind::NearCommitInterval, "may")
-    };
     let message = format!(
-        "the application commits every {interval} s, so a step {verb} time out after {timeout} s"
+        "the application commits every {interval} s, so a step would time out after {timeout} s"
     );
     vec![
-        Finding::new(kind, input.observed.scan.messages, message)
-            .with_remedy(wait_for(application.rule.step_timeout_seconds.into())),
+        Finding::new(
+            ProblemKind::BelowCommitInterval,
+            input.observed.scan.messages,
+            message,
+        )
+        .with_remedy(wait_for(application.rule.step_timeout_seconds.into())),
     ]
 }
 
