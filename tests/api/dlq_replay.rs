@@ -41,6 +41,7 @@ fn full_spec() -> Value {
             "limit": 1000,
         },
         "target": {"topic": "scratch", "partitioning": "Key", "errorHeaders": "Keep", "groupId": "checkers"},
+        "allow": ["HeadersLost"],
         "allowOtherReaders": ["analytics"],
         "strategy": "AllAtOnce",
         "canary": {"initialStepSize": 1, "maxStepSize": 1, "stepTimeoutSeconds": 1},
@@ -339,6 +340,11 @@ async fn invalid_spec_is_rejected_with_a_message() {
             "empty allowOtherReaders",
             json!({"allowOtherReaders": []}),
             "spec.allowOtherReaders in body should have at least 1 items",
+        ),
+        (
+            "a problem that cannot be allowed",
+            json!({"allow": ["TooLarge"]}),
+            "spec.allow[0]: Unsupported value",
         ),
         (
             "a duplicate reader",
@@ -687,6 +693,18 @@ async fn immutable_fields_cannot_change() {
             with_token.clone(),
             json!({"previewToken": null}),
             "previewToken cannot change",
+        ),
+        (
+            "allow in a preview",
+            preview.clone(),
+            json!({"allow": ["HeadersLost"]}),
+            ACCEPTED,
+        ),
+        (
+            "allow in a replay",
+            replay.clone(),
+            json!({"allow": ["HeadersLost"]}),
+            "allow cannot change",
         ),
         (
             "other readers in a preview",

@@ -163,13 +163,15 @@ async fn embedded_payload_is_filtered_and_its_missing_headers_are_reported() {
         .create_replay("ids", json!({"selection": {"where": [".id > 0"]}}))
         .await;
     let preview = scenario.until_previewed("ids").await;
-    let warning = preview
+    let lost = preview
         .problems
         .iter()
         .find(|problem| problem.is(ProblemKind::HeadersLost))
-        .expect("a warning");
-    assert_eq!((preview.messages, warning.messages), (2, 1));
-    assert_contains(&warning.message, &["CloudEvents attributes"]);
+        .expect("a problem");
+    assert_eq!(
+        (preview.messages, lost.messages, lost.blocking),
+        (2, 1, true)
+    );
 
     let by_header = user
         .json(

@@ -279,6 +279,7 @@ async fn flags_that_do_not_fit_are_refused() {
         ("--since 1h", "Remove the filters"),
         ("--to other", "to their usual topic"),
         ("--allow-inexact-copies", "needs your consent"),
+        ("--allow HeadersLost", "needs your consent"),
         ("--no-wait", "Remove --no-wait."),
         ("--yes", "There are no queues in namespace kr-nothing."),
     ] {

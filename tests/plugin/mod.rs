@@ -15,6 +15,7 @@ mod exporting;
 mod filtering;
 mod finding;
 mod fixed;
+mod hazards;
 mod incidents;
 mod inspecting;
 mod install;

@@ -53,16 +53,16 @@ async fn token_and_remainder_do_not_inherit_an_edit() {
     );
 
     let other_edit = json!({"edit": {"rules": [r#". |= sub("^"; "newer-")"#]}});
-    for (name, spec, warning, messages) in [
-        ("whole", json!({}), "EditUnfinished", 2),
-        ("other", other_edit, "EditedBefore", 1),
+    for (name, spec, kind, blocks, messages) in [
+        ("whole", json!({}), "EditUnfinished", true, 2),
+        ("other", other_edit, "EditedBefore", false, 1),
     ] {
         scenario.create_replay(name, spec).await;
         let problems = scenario.until_previewed(name).await.problems;
-        let found = problems.iter().find(|problem| problem.name() == warning);
+        let found = problems.iter().find(|problem| problem.name() == kind);
         assert_eq!(
             found.map(|problem| (problem.blocking, problem.messages)),
-            Some((false, messages)),
+            Some((blocks, messages)),
             "{problems:?}"
         );
     }

@@ -325,7 +325,12 @@ async fn lost_ledger_blocks_replays_until_accepted() {
         .unwrap_or_else(|error| panic!("{command:?}: {error} ({id})"));
     scenario.until_dlq("Degraded", "False").await;
     scenario
-        .create_replay("accepted", replay_spec(json!({})))
+        .create_replay("unasked", replay_spec(json!({})))
+        .await;
+    assert_eq!(scenario.until_finished("unasked").await.0, "Blocked");
+    assert_eq!(assert_no_duplicates(&scenario).await, 10);
+    scenario
+        .create_replay("accepted", replay_spec(json!({"allow": ["LedgerWasLost"]})))
         .await;
     let (reason, status) = scenario.until_finished("accepted").await;
     // The new ledger has no record of the ten messages that were already replayed.
@@ -609,7 +614,7 @@ async fn deleting_ledger_is_unsafe_and_truncated_one_is_lost() {
         .await
         .unwrap_or_else(|error| panic!("{command:?}: {error}"));
     scenario
-        .create_replay("accepted", replay_spec(json!({})))
+        .create_replay("accepted", replay_spec(json!({"allow": ["LedgerWasLost"]})))
         .await;
     let (reason, status) = scenario.until_finished("accepted").await;
     assert_eq!(reason, "AllSettled", "{}", message(&status));

@@ -298,7 +298,7 @@ async fn same_offsets_of_two_deleted_sources_wait_for_the_user() {
     scenario
         .create_replay(
             "older",
-            json!({"action": "Replay", "selection": {"limit": 4}}),
+            json!({"action": "Replay", "allow": ["HeadersLost"], "selection": {"limit": 4}}),
         )
         .await;
     let (reason, status) = scenario.until_finished("older").await;
@@ -320,7 +320,10 @@ async fn same_offsets_of_two_deleted_sources_wait_for_the_user() {
     );
     let selection = json!({"unconfirmed": true, "payloadContains": "new"});
     scenario
-        .create_replay("newer", json!({"action": "Replay", "selection": selection}))
+        .create_replay(
+            "newer",
+            json!({"action": "Replay", "allow": ["HeadersLost"], "selection": selection}),
+        )
         .await;
     let (reason, status) = scenario.until_finished("newer").await;
     assert_eq!(reason, "AllSettled", "{}", message(&status));
@@ -340,7 +343,7 @@ async fn duplicate_stays_replayed_after_the_first_dead_letter_expires() {
     scenario
         .create_replay(
             "first",
-            json!({"action": "Replay", "selection": {"limit": 1}}),
+            json!({"action": "Replay", "allow": ["HeadersLost"], "selection": {"limit": 1}}),
         )
         .await;
     scenario.until_finished("first").await;
@@ -353,7 +356,10 @@ async fn duplicate_stays_replayed_after_the_first_dead_letter_expires() {
         )
         .await;
     scenario
-        .create_replay("again", json!({"action": "Replay"}))
+        .create_replay(
+            "again",
+            json!({"action": "Replay", "allow": ["HeadersLost"]}),
+        )
         .await;
     let (reason, status) = scenario.until_finished("again").await;
     assert_eq!(reason, "NothingSelected", "{}", message(&status));
@@ -470,7 +476,10 @@ async fn return_from_the_original_offset_stays_open_after_recreation() {
         scenario.start_consumer(reject()).await;
         until_group_has_offsets(&scenario).await;
         scenario
-            .create_replay(replay, json!({"action": "Replay"}))
+            .create_replay(
+                replay,
+                json!({"action": "Replay", "allow": ["HeadersLost"]}),
+            )
             .await;
         let (reason, status) = scenario.until_finished(replay).await;
         assert_eq!(reason, "MessagesReturned", "{}", message(&status));
@@ -591,7 +600,8 @@ async fn preview_reports_aborted_originals_and_newer_keys() {
     scenario.create_replay("plan", json!({})).await;
     let preview = scenario.until_previewed("plan").await;
     assert_eq!(preview.messages, 3, "{}", preview.summary);
-    assert_eq!(problem(&preview, ProblemKind::AbortedOriginal).messages, 1);
+    let aborted = problem(&preview, ProblemKind::AbortedOriginal);
+    assert_eq!((aborted.blocking, aborted.messages), (true, 1));
     assert_eq!(
         problem(&preview, ProblemKind::NewerRecordSameKey).messages,
         1

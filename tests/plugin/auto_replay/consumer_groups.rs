@@ -468,17 +468,17 @@ async fn recreated_queue_sends_nothing_from_before_the_ledger_was_lost() {
     outage.until_idle(2).await;
     assert_eq!(outage.application.processed(), ["new"]);
     let problems = outage.scenario.preview("by-hand", json!({})).await.problems;
-    let warning = problems
+    let lost = problems
         .iter()
         .find(|problem| problem.name() == "LedgerWasLost");
     assert_eq!(
-        warning.map(|problem| (problem.blocking, problem.messages)),
-        Some((false, 2))
+        lost.map(|problem| (problem.blocking, problem.messages)),
+        Some((true, 2))
     );
 }
 
 #[tokio::test]
-async fn connect_preview_warns_of_newer_records_in_a_topic_that_is_not_compacted() {
+async fn connect_tombstone_blocks_and_newer_value_warns_without_compaction() {
     let name = "auto-deleted";
     let scenario = GroupScenario {
         group: format!("connect-{name}"),
@@ -519,17 +519,16 @@ async fn connect_preview_warns_of_newer_records_in_a_topic_that_is_not_compacted
         .await;
     scenario.until_open(2).await;
     let problems = scenario.preview("stale", json!({})).await.problems;
-    let warning = problems
+    let newer = problems
         .iter()
-        .find(|problem| problem.name() == "NewerRecordSameKey")
-        .expect("a warning");
+        .filter(|problem| problem.name() == "NewerRecordSameKey");
+    let [deleted, updated] = Vec::from_iter(newer)[..] else {
+        panic!("{problems:?}")
+    };
+    assert_eq!((deleted.blocking, updated.blocking), (true, false));
     assert_contains(
-        &warning.message,
-        &[
-            "2 messages have",
-            "auto-deleted-0@0",
-            "auto-deleted-0@1",
-            "tombstone",
-        ],
+        &deleted.message,
+        &["1 message has", "auto-deleted-0@1", "tombstone"],
     );
+    assert_contains(&updated.message, &["1 message has", "skipSuperseded"]);
 }

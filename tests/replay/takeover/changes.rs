@@ -63,7 +63,7 @@ async fn settled_messages_stay_settled_after_retention() {
     scenario
         .create_replay(
             "slow",
-            json!({"action": "Replay", "messagesPerSecond": 10, "onInterruption": "Resume"}),
+            json!({"action": "Replay", "messagesPerSecond": 10, "onInterruption": "Resume", "allow": ["HeadersLost"]}),
         )
         .await;
     scenario.until_sent("slow", 12).await;

@@ -101,6 +101,8 @@ impl<K: Kind> World<Actors<K>> {
             "dlqRef": {"kind": K::KIND, "name": queue},
             "action": "Replay",
             "canary": self.canary(),
+            // The oracle expects a person to get every message that can be sent.
+            "allow": ["HeadersLost", "LedgerWasLost", "NewerRecordSameKey"],
             "allowInexactCopies": true,
             "onUnsendable": "Skip",
         });

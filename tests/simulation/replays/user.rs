@@ -104,6 +104,7 @@ impl World<Replays> {
             },
             "selection": selection,
             "edit": edit,
+            "allow": ["AbortedOriginal", "EditUnfinished", "HeadersLost", "LedgerWasLost"],
             "allowOtherReaders": [OTHER_GROUP],
             "canary": {
                 "initialStepSize": rng.within(1..4),

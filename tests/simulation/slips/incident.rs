@@ -297,6 +297,7 @@ impl World<Incident> {
             "dlqRef": self.queue().expect("the queue").dlq_ref(),
             "action": "Replay",
             "strategy": "AllAtOnce",
+            "allow": ["HeadersLost"],
             "allowInexactCopies": true,
         });
         let name = format!("manual-{}", now());

@@ -382,6 +382,65 @@ fn passing_problem_postpones_its_messages_and_blocks_if_none_is_left() {
     }
 }
 
+#[test]
+fn hazard_blocks_its_messages_unless_they_are_skipped_allowed_or_copied() {
+    type ObservationChange = fn(&mut PreviewObservation);
+    let changes: [(ObservationChange, ProblemKind); 3] = [
+        (
+            |observed| observed.scan.records.aborted = sets(0..2),
+            ProblemKind::AbortedOriginal,
+        ),
+        (
+            |observed| observed.scan.payloads.null_copies = sets(0..2),
+            ProblemKind::Tombstones,
+        ),
+        (
+            |observed| observed.scan.payloads.embedded = sets(0..2),
+            ProblemKind::HeadersLost,
+        ),
+    ];
+    for (change, kind) in changes {
+        let mut observed = samples::observed(&[("orders", 0..5)]);
+        observed
+            .topics
+            .insert("scratch".into(), samples::topic_info("scratch", 0..0, &[]));
+        change(&mut observed);
+        for (spec, blocks, skipped) in [
+            (json!({}), true, 0),
+            (json!({"allow": ["LedgerWasLost"]}), true, 0),
+            (json!({"target": {"topic": "orders"}}), true, 0),
+            (json!({"onUnsendable": "Skip"}), false, 2),
+            (
+                json!({"allow": [kind.name()], "onUnsendable": "Skip"}),
+                false,
+                0,
+            ),
+            (json!({"target": {"topic": "scratch"}}), false, 0),
+        ] {
+            let planned = planned(&spec, &observed);
+            let found = problem(&planned, kind).expect("the problem");
+            assert_eq!(
+                (found.blocking, planned.skipped.count()),
+                (blocks, skipped),
+                "{kind:?} {spec}"
+            );
+        }
+        let automatic = planned_for(true, &json!({"allow": [kind.name()]}), &observed);
+        assert_eq!(automatic.skipped, sets(0..2), "{kind:?}");
+    }
+}
+
+#[test]
+fn incomplete_search_blocks_only_for_a_compacted_topic() {
+    let plain = samples::observed(&[("orders", 0..5)]);
+    for (mut observed, expected) in [(plain, None), (compacted_with_consumer(), Some(true))] {
+        observed.superseded.is_incomplete = true;
+        let planned = planned(&json!({}), &observed);
+        let found = problem(&planned, ProblemKind::NewerRecordsUnknown);
+        assert_eq!(found.map(|problem| problem.blocking), expected);
+    }
+}
+
 fn compacted_with_consumer() -> PreviewObservation {
     let mut observed = samples::observed(&[("orders", 0..5)]);
     observed.topics.insert(
