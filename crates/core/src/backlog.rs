@@ -243,6 +243,13 @@ impl Backlogs {
         self.counters_without_ledger.remove(key);
     }
 
+    /// Drops all that is kept by offset, after the dead-letter topic was truncated.
+    pub async fn forget_dead_letters(&self, queue: &Queue, dlq_id: TopicId) {
+        self.tracker(queue, dlq_id).forget_dead_letters().await;
+        self.originals.remove(&TopicKey::new(queue, dlq_id));
+        self.forget(&BacklogKey(CounterKey::new(queue)));
+    }
+
     /// Counts for a caller that can do without the number. After `timeout` it returns `None`, and
     /// counting goes on in the background.
     pub async fn count_within(

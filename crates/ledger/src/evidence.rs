@@ -1,5 +1,5 @@
-//! Evidence that Kafka would forget: a rewind leaves no trace, and retention deletes the dead
-//! letter of a copy.
+//! Evidence that Kafka would forget: a rewind or a truncation leaves no trace, and retention
+//! deletes the dead letter of a copy.
 //!
 //! Each entry has its own key and readers take the union, so neither the order of writes nor
 //! compaction changes the result.
@@ -8,7 +8,7 @@
 //! look as before, and only this entry shows that it has received `orders-0@70` again.
 
 use crate::dead_letter::DeadLetterId;
-use crate::{LedgerEntry, Rewind};
+use crate::{LedgerEntry, Rewind, Truncation};
 use redrive_kafka::TopicId;
 use redrive_kafka::offset_set::PartitionSets;
 use serde::{Deserialize, Serialize};
@@ -23,6 +23,9 @@ pub struct Evidence {
     pub rewind: Option<Rewind>,
     #[serde(default, skip_serializing_if = "Copied::is_empty")]
     pub copied: Copied,
+    /// Applies to the topic, whatever the group.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub truncation: Option<Truncation>,
     pub at: i64,
 }
 
@@ -78,12 +81,20 @@ impl Evidence {
         })
     }
 
+    pub fn of_truncation(group: &str, truncation: Truncation) -> LedgerEntry {
+        LedgerEntry::Evidence(Self {
+            truncation: Some(truncation),
+            ..Self::new(group, truncation.found_at)
+        })
+    }
+
     fn new(group: &str, at: i64) -> Self {
         Self {
             id: Uuid::new_v4(),
             group: group.into(),
             rewind: None,
             copied: Copied::default(),
+            truncation: None,
             at,
         }
     }

@@ -19,7 +19,7 @@ use super::archive::{BlockId, BlockMap};
 use super::entry::{Claim, Intent, LedgerEntry};
 use super::replay_history::{ReplayHistory, StartedReplay, merged};
 use crate::reread::EntrySource;
-use crate::{Copied, Digest, Loss, PartitionMap, Rewind, RewindSet};
+use crate::{Copied, Digest, Loss, PartitionMap, Rewind, RewindSet, Truncation, Truncations};
 use redrive_kafka::TopicId;
 use redrive_kafka::offset_set::PartitionSets;
 use std::collections::{BTreeMap, BTreeSet};
@@ -45,6 +45,7 @@ pub struct History {
     /// The rewinds of each group.
     pub rewinds: BTreeMap<String, Arc<RewindSet>>,
     pub copied: Arc<Copied>,
+    pub truncations: Truncations,
     pub digest: Arc<Digest>,
     /// The position of the latest entry that changed a replay.
     last_position: usize,
@@ -143,6 +144,9 @@ impl History {
             LedgerEntry::Evidence(evidence) => {
                 self.add_rewinds(&evidence.group, evidence.rewind.as_slice());
                 Arc::make_mut(&mut self.copied).add(&evidence.copied);
+                if let Some(truncation) = evidence.truncation {
+                    self.add_truncation(truncation);
+                }
             }
             LedgerEntry::Loss(loss) => self.loss = Some(loss),
             _ => {}
@@ -152,6 +156,22 @@ impl History {
     fn add_rewinds(&mut self, group: &str, rewinds: &[Rewind]) {
         for rewind in rewinds {
             Arc::make_mut(self.rewinds.entry(group.into()).or_default()).add(rewind);
+        }
+    }
+
+    /// The evidence so far is about the dead letters that were removed, and not about their
+    /// successors.
+    fn add_truncation(&mut self, truncation: Truncation) {
+        self.truncations.0.push(truncation);
+        let copied = Arc::make_mut(&mut self.copied);
+        truncation.cut(&mut copied.doubted);
+        truncation.cut(&mut copied.closed);
+        for (group, set) in std::mem::take(&mut self.rewinds) {
+            let mut rewinds = set.missing_from(&RewindSet::default());
+            for rewind in &mut rewinds {
+                truncation.lower(&mut rewind.dead_letter_ends);
+            }
+            self.add_rewinds(&group, &rewinds);
         }
     }
 
@@ -328,10 +348,8 @@ impl History {
                 dismissed.subtract(&reopened);
                 reopened.subtract(&before);
             }
-            let mut others = replay.dismissed();
-            others.subtract(dead_letters);
-            let mut dismissed = replay.dismissed();
-            dismissed.subtract(&others);
+            let dismissed = replay.dismissed().intersection(dead_letters);
+            let dismissed = self.truncations.surviving(replay.start().at, dismissed);
             dismissals.push((replay, dismissed));
         }
         dismissals.retain(|(_, dismissed)| !dismissed.is_empty());

@@ -92,6 +92,7 @@ impl ReplayIndex {
                 dlq,
                 group: group.into(),
                 target: target.map(str::to_owned),
+                truncations: history.truncations.clone(),
             },
             finished: history.finished.clone(),
             source: history.source.clone(),
@@ -157,7 +158,9 @@ impl ReplayIndex {
         let mut sent_at = None;
         for block_id in finished.dead_letters.get(&partition)?.blocks_at(offset) {
             let block = finished.archive.block(block_id);
-            if block.pack().is_some() {
+            if self.scope.truncations.has_removed(block.first_start, id) {
+                return None;
+            } else if block.pack().is_some() {
                 sent_at = sent_at.max(Some(block.last_start));
             } else if has_action(&self.table(block_id)) {
                 return None;
@@ -259,8 +262,11 @@ impl ReplayIndex {
 
     /// Returns whether the action's replay selected this dead letter.
     pub fn was_selected_with(&self, action: &Action, partition: i32, offset: i64) -> bool {
-        let replay = self.replay(&action.replay);
-        replay.is_some_and(|replay| replay.start().selected.contains(partition, offset))
+        let id = DeadLetterId { partition, offset };
+        self.replay(&action.replay).is_some_and(|replay| {
+            let start = replay.start();
+            id.is_in(&start.selected) && !self.scope.truncations.has_removed(start.at, id)
+        })
     }
 
     /// Returns whether the dead letter may be on its target without any owner having checked yet.

@@ -58,6 +58,7 @@ mod summary;
 #[cfg(test)]
 mod tests;
 mod topic;
+mod truncations;
 mod verdict;
 
 pub use codec::{DecodeError, VERSION};
@@ -92,6 +93,7 @@ pub use topic::{
     CONFIG_REMEDY, Completeness, DEFAULT_TOPIC, DEFAULT_TRANSACTIONAL_ID_PREFIX, Ledger,
     LedgerProblem, LedgerSpec, MAX_ENTRY_BYTES,
 };
+pub use truncations::{Truncation, Truncations};
 pub use verdict::Verdict;
 
 use redrive_kafka::admin::{Admin, Append};

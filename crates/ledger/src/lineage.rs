@@ -277,9 +277,10 @@ impl Lineage {
         self.tables.get((dlq, block), || match block {
             Some(block) => WriteTable::new(
                 dlq,
+                &history.truncations,
                 history.finished.archive.block(block).read().into_iter(),
             ),
-            None => WriteTable::new(dlq, history.recent.values().cloned()),
+            None => WriteTable::new(dlq, &history.truncations, history.recent.values().cloned()),
         })
     }
 }

@@ -89,6 +89,15 @@ impl RedeliveryTracker {
         Ok(state.latest.clone())
     }
 
+    /// Has the next read start over, because other dead letters have taken some offsets.
+    pub async fn forget_dead_letters(&self) {
+        let mut index = self.index.lock().await;
+        *index = Index::default();
+        let mut state = self.state.lock();
+        state.unindexed = state.unrecorded.clone();
+        state.doubtful_sends = PartitionSets::new();
+    }
+
     pub fn latest(&self) -> Arc<Redeliveries> {
         self.state.lock().latest.clone()
     }

@@ -44,7 +44,10 @@ pub async fn read(
         if !replay.is_for_group(snapshot.scope.group) {
             continue;
         }
-        let Some((entry, sent)) = action(&replay, &dead_letters, origin) else {
+        let seen = history
+            .truncations
+            .surviving(replay.start().at, dead_letters.clone());
+        let Some((entry, sent)) = action(&replay, &seen, origin) else {
             continue;
         };
         actions.push(entry);
@@ -118,8 +121,12 @@ pub async fn last_action(
         .candidates_for_message(&own, message.identity())
         .await?
     {
+        let seen = past
+            .history
+            .truncations
+            .surviving(replay.start().at, own.clone());
         if replay.is_for_group(group)
-            && let Some((entry, _)) = action(&replay, &own, message.identity())
+            && let Some((entry, _)) = action(&replay, &seen, message.identity())
         {
             last = Some((entry, replay));
         }

@@ -128,6 +128,7 @@ fn read_response(batches: &ByPartition<'_>, response: &ProduceResponse) -> Attem
             let position = ListedOffset {
                 offset: partition.base_offset,
                 timestamp: -1,
+                leader_epoch: None,
             };
             attempts.push((
                 tp.clone(),

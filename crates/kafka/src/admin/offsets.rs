@@ -1,5 +1,7 @@
 //! Looks up log offsets at partition leaders.
 
+mod leader_epochs;
+
 use futures::future::join_all;
 use kafka_protocol::messages::list_offsets_request::{ListOffsetsPartition, ListOffsetsTopic};
 use kafka_protocol::messages::list_offsets_response::ListOffsetsPartitionResponse;
@@ -42,6 +44,9 @@ pub struct ListedOffset {
     /// The record's timestamp in milliseconds since the epoch, or -1 if no record was searched for
     /// or found.
     pub timestamp: i64,
+    /// A number that rises with each election in the partition. For [`OffsetSpec::Latest`], it is
+    /// the current one.
+    pub leader_epoch: Option<i32>,
 }
 
 impl OffsetSpec {
@@ -262,6 +267,7 @@ fn read_offset(partition: &ListOffsetsPartitionResponse) -> PositionResult {
         Ok(ListedOffset {
             offset: partition.offset,
             timestamp: partition.timestamp,
+            leader_epoch: (partition.leader_epoch >= 0).then_some(partition.leader_epoch),
         }),
         Err,
     )
@@ -337,6 +343,7 @@ mod tests {
         let expected = ListedOffset {
             offset: 7,
             timestamp: -1,
+            leader_epoch: None,
         };
         assert!(
             matches!(classify(Ok(expected)), RetryStep::Done(Ok(position)) if position == expected)

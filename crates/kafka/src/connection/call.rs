@@ -87,6 +87,7 @@ calls! {
     EndTxn: EndTxnRequest => EndTxnResponse, from 3 to 4;
     ListTransactions: ListTransactionsRequest => ListTransactionsResponse, from 0 to 0;
     ListOffsets: ListOffsetsRequest => ListOffsetsResponse, from 6 to 10, searches if searches_by_time;
+    OffsetForLeaderEpoch: OffsetForLeaderEpochRequest => OffsetForLeaderEpochResponse, from 4 to 4;
     ListGroups: ListGroupsRequest => ListGroupsResponse, from 4 to 5;
     DescribeGroups: DescribeGroupsRequest => DescribeGroupsResponse, from 5 to 6;
     ConsumerGroupDescribe: ConsumerGroupDescribeRequest => ConsumerGroupDescribeResponse, from 0 to 1;
@@ -229,6 +230,7 @@ mod tests {
             try_all::<CreatePartitionsRequest>(&bytes);
             try_all::<DeleteTopicsRequest>(&bytes);
             try_all::<ListOffsetsRequest>(&bytes);
+            try_all::<OffsetForLeaderEpochRequest>(&bytes);
             try_all::<ListConfigResourcesRequest>(&bytes);
             try_all::<ProduceRequest>(&bytes);
             try_all::<InitProducerIdRequest>(&bytes);

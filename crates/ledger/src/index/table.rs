@@ -8,18 +8,21 @@ use crate::moves::Move;
 use crate::position::{Partition, PartitionMap, Position};
 use crate::replay_history::{ReplayHistory, StartedReplay, may_have_sent_to};
 use crate::replay_ref::ReplayRef;
+use crate::truncations::Truncations;
 use redrive_kafka::offset_set::{OffsetSet, PartitionSets};
 use redrive_kafka::{Coordinates, TopicId};
+use std::borrow::Cow;
 use std::collections::{BTreeMap, HashMap};
 use std::sync::Arc;
 
 /// Which replays and which of their moves count.
-#[derive(Debug, Default)]
+#[derive(Clone, Debug, Default)]
 pub struct Scope {
     pub dlq: TopicId,
     pub group: String,
     /// The target topic, or `None` for the source topics.
     pub target: Option<String>,
+    pub truncations: Truncations,
 }
 
 /// Given a dead letter's partition and offset, returns the actions of the archived replays.
@@ -27,7 +30,7 @@ pub type ArchivedActions<'a> = dyn Fn(i32, i64) -> Vec<Action> + 'a;
 
 #[derive(Debug, Default)]
 pub struct ActionTable {
-    group: String,
+    scope: Scope,
     by_dead_letter: BTreeMap<i32, Actions>,
     /// Holds each message under its origin, and under the record that failed, which is all that
     /// older versions recorded.
@@ -82,7 +85,7 @@ impl ActionTable {
         let mut replays: Vec<_> = replays.filter_map(StartedReplay::new).collect();
         replays.sort_by_key(|replay| replay.start_position);
         let mut table = Self {
-            group: scope.group.clone(),
+            scope: scope.clone(),
             ..Self::default()
         };
         for replay in &replays {
@@ -95,8 +98,10 @@ impl ActionTable {
         let target = scope.target.as_deref();
         let start = replay.start();
         self.replays.insert(start.uid.clone(), replay.clone());
-        self.redundant.add(&start.redundant);
-        let replay_ref = Arc::new(ReplayRef::new(scope.dlq, start));
+        let redundant = start.redundant.clone();
+        self.redundant
+            .add(&scope.truncations.surviving(start.at, redundant));
+        let replay_ref = Arc::new(ReplayRef::new(scope.dlq, start, &scope.truncations));
         let at = replay.last_action_time().unwrap_or(start.at);
         let action = |kind| Action {
             kind,
@@ -253,10 +258,7 @@ impl ActionTable {
     }
 
     fn add_move(&mut self, sent: &Move, action: &Action) {
-        self.by_dead_letter
-            .entry(sent.dlq_partition)
-            .or_default()
-            .add(&sent.dlq_offsets, action);
+        self.add_offsets(sent.dlq_partition, &sent.dlq_offsets, action);
         self.add_positions(sent.source_partition(), &sent.source_offsets, action);
         if let Some(origins) = &sent.origins {
             self.add_positions(origins.partition(), &origins.offsets, action);
@@ -279,10 +281,7 @@ impl ActionTable {
         if part == sent.dlq_offsets {
             return self.add_move(sent, action);
         }
-        self.by_dead_letter
-            .entry(sent.dlq_partition)
-            .or_default()
-            .add(&part, action);
+        self.add_offsets(sent.dlq_partition, &part, action);
         if let Some(origins) = &sent.origins {
             let messages = sent.dead_letters_in_order().zip(origins.offsets.iter());
             let offsets = messages
@@ -310,21 +309,47 @@ impl ActionTable {
 
     fn add_dead_letters(&mut self, dead_letters: &PartitionSets, action: &Action) {
         for (partition, offsets) in dead_letters {
-            self.by_dead_letter
-                .entry(*partition)
-                .or_default()
-                .add(offsets, action);
+            self.add_offsets(*partition, offsets, action);
+        }
+    }
+
+    fn add_offsets(&mut self, partition: i32, offsets: &OffsetSet, action: &Action) {
+        let offsets = self.surviving(partition, offsets, action);
+        self.by_dead_letter
+            .entry(partition)
+            .or_default()
+            .add(&offsets, action);
+    }
+
+    /// Leaves out the dead letters that a truncation has removed since the action.
+    fn surviving<'o>(
+        &self,
+        partition: i32,
+        offsets: &'o OffsetSet,
+        action: &Action,
+    ) -> Cow<'o, OffsetSet> {
+        let truncations = &self.scope.truncations;
+        match truncations.first_removed(action.replay.started_at, partition) {
+            Some(first) => Cow::Owned(offsets.within(0, first)),
+            None => Cow::Borrowed(offsets),
         }
     }
 
     /// Two groups can fail on one record, so only the group's own actions apply to the message. An
     /// action on the dead letter itself applies whichever group the queue named at the time.
     fn add_positions(&mut self, partition: Partition<'_>, offsets: &OffsetSet, action: &Action) {
-        if action.replay.group == self.group {
-            self.by_position
-                .get_or_default(partition)
-                .add(offsets, action);
+        if action.replay.group != self.scope.group {
+            return;
         }
+        // A dead letter without coordinates is its own source.
+        let offsets = if partition.id == self.scope.dlq {
+            self.surviving(partition.partition, offsets, action)
+        } else {
+            Cow::Borrowed(offsets)
+        };
+        self.by_position
+            .get_or_default(partition)
+            .add(&offsets, action);
     }
 
     pub fn add_mentions<'a>(&'a self, range: &mut RangeMentions<'a>) {

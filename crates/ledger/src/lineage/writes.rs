@@ -1,7 +1,7 @@
 //! Indexes the moves of some replays by their target.
 
 use super::Link;
-use crate::{Move, PartitionMap, Position, ReplayHistory, ReplayRef};
+use crate::{Move, PartitionMap, Position, ReplayHistory, ReplayRef, Truncations};
 use redrive_kafka::TopicId;
 use redrive_kafka::offset_set::OffsetSet;
 use std::borrow::Borrow;
@@ -20,15 +20,21 @@ pub struct Write {
 pub struct WriteTable(PartitionMap<Vec<Arc<Write>>>);
 
 impl WriteTable {
-    pub fn new(dlq: TopicId, replays: impl Iterator<Item = impl Borrow<ReplayHistory>>) -> Self {
+    pub fn new(
+        dlq: TopicId,
+        truncations: &Truncations,
+        replays: impl Iterator<Item = impl Borrow<ReplayHistory>>,
+    ) -> Self {
         let mut table = Self::default();
-        replays.for_each(|replay| table.add(dlq, replay.borrow()));
+        for replay in replays {
+            table.add(dlq, truncations, replay.borrow());
+        }
         table
     }
 
-    fn add(&mut self, dlq: TopicId, replay: &ReplayHistory) {
+    fn add(&mut self, dlq: TopicId, truncations: &Truncations, replay: &ReplayHistory) {
         let Some(start) = &replay.start else { return };
-        let reference = Arc::new(ReplayRef::new(dlq, start));
+        let reference = Arc::new(ReplayRef::new(dlq, start, truncations));
         let taken_back = replay
             .unconfirmed
             .iter()

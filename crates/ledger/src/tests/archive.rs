@@ -136,7 +136,10 @@ pub fn id_periods(history: &History) -> BTreeMap<TopicId, (i64, i64)> {
 pub fn describe(index: &ReplayIndex, offset: i64) -> String {
     let brief = |action: &Action| {
         let uid = &action.replay.uid;
-        let is_followed = index.is_at_or_after(&ReplayRef::new(DLQ, &start("u15", "")), action);
+        let is_followed = index.is_at_or_after(
+            &ReplayRef::new(DLQ, &start("u15", ""), &Default::default()),
+            action,
+        );
         format!(
             "{:?} {uid} {:?} {is_followed} {}",
             action.kind,

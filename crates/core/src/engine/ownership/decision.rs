@@ -256,8 +256,13 @@ fn handlers(
 ) -> impl Iterator<Item = StartedReplay> {
     let topic = start.destination.topic.as_deref();
     let candidates = related.handlers.iter();
-    let senders =
-        candidates.filter(move |other| overlaps(dlq_offsets, &other.sent_or_uncertain_to(topic)));
+    let senders = candidates.filter(move |other| {
+        let sent = other.sent_or_uncertain_to(topic);
+        overlaps(
+            dlq_offsets,
+            &history.truncations.surviving(other.start().at, sent),
+        )
+    });
     senders.chain(
         history
             .dismissals(dlq_offsets)

@@ -250,8 +250,8 @@ impl Remainder {
         }
         Ok(Self {
             uid: start.uid.clone(),
-            unsent,
-            unconfirmed,
+            unsent: history.truncations.surviving(start.at, unsent),
+            unconfirmed: history.truncations.surviving(start.at, unconfirmed),
         })
     }
 
