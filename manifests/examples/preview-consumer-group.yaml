@@ -8,6 +8,3 @@ spec:
   dlqRef:
     kind: ConsumerGroupDLQ
     name: billing
-  canary:
-    # A message that fails again holds up the live traffic of its partition, so try one instead of the default of ten.
-    initialStepSize: 1

@@ -202,11 +202,11 @@ async fn last_release_refuses_an_open_intent_of_the_current_operator() {
         assert!(key.ends_with("/owned"), "the release wrote {key}");
     }
 
-    // The first step has ten messages.
+    // The first batch has one message.
     queue.scenario.operator = Operator::start(name, &[]).await;
     let (reason, status) = queue.scenario.until_finished("all").await;
     assert_eq!(reason, "Unsettled", "{}", message(&status));
-    assert_eq!(send_counts(&status), (DEAD_LETTERS - 10, 10));
+    assert_eq!(send_counts(&status), (DEAD_LETTERS - 1, 1));
     assert_eq!(
         queue
             .scenario

@@ -302,7 +302,10 @@ async fn unconfirmed_messages() {
     shop.reject_swiss(0..12).await;
     clients.stop_share_consumer(name).await;
     scenario
-        .create_replay("first", json!({"action": "Replay"}))
+        .create_replay(
+            "first",
+            json!({"action": "Replay", "strategy": "AllAtOnce"}),
+        )
         .await;
     scenario.until_sent("first", 3).await;
     clients

@@ -48,7 +48,7 @@ async fn documented_on_call_commands_succeed() {
     scenario
         .create_replay("running", serde_json::json!({"action": "Replay"}))
         .await;
-    scenario.until_sent("running", 10).await;
+    scenario.until_sent("running", 1).await;
     for command in commands(DURING_REPLAY, &SUBSTITUTIONS) {
         user.shell(&command, 0).await;
     }

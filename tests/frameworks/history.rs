@@ -116,7 +116,7 @@ async fn messages_that_a_script_resent_count_once_and_can_be_skipped() {
             "--skip-republished",
         ],
     );
-    let spec = json!({"selection": {"skipRepublished": true}, "canary": {"initialStepSize": 100}});
+    let spec = json!({"selection": {"skipRepublished": true}, "strategy": "AllAtOnce"});
     let needed = scenario
         .replay("needed", spec, "AllSettled")
         .await

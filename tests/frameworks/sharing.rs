@@ -52,7 +52,7 @@ async fn each_message_goes_to_the_topic_that_it_names() {
         &["NoCoordinates"],
     );
 
-    let spec = json!({"action": "Replay", "selection": {"sourceTopics": [name, second]}, "canary": {"initialStepSize": 2}});
+    let spec = json!({"action": "Replay", "selection": {"sourceTopics": [name, second]}, "strategy": "AllAtOnce"});
     scenario.create_replay("both", spec).await;
     scenario.base.until_sent("both", 2).await;
     for (topic, value) in [(name, "v0"), (second, "v1")] {

@@ -160,7 +160,7 @@ async fn watch_survives_expired_credentials_and_a_hung_connection() {
     let replay = "KUBECONFIG=first:absent:second exec kubectl redrive --context ana replay \
                   kr-login -y --step-timeout 10m";
     let mut terminal = user.on_terminal(replay);
-    terminal.wait_for("10 of 12 sent").await;
+    terminal.wait_for("1 of 12 sent").await;
     terminal.wait_for("--context ana").await;
     user.shell("kubectl delete serviceaccount ana", 0).await;
     terminal.wait_for("Log in again.").await;

@@ -358,7 +358,7 @@ async fn connect_queue_without_headers_needs_a_target_and_claims_no_more_than_it
     let canary = &started["spec"]["canary"];
     assert_eq!(
         [&canary["initialStepSize"], &canary["stepTimeoutSeconds"]],
-        [1, 150]
+        [10, 150]
     );
     let read = || scenario.clients.read("kr-sink", "read_committed");
     let sent = until("the first step", read, |records| records.len() == 3)

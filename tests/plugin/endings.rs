@@ -4,7 +4,9 @@
 use super::replaying::{set_up, times_sent};
 use super::user::{User, assert_contains, suggested_command};
 use crate::compat::dashboard::Dashboard;
-use crate::support::{Operator, Scenario, accept, accept_except, message, reason, reject, until};
+use crate::support::{
+    Operator, Scenario, ScenarioOptions, accept, accept_except, message, reason, reject, until,
+};
 use redrive::api::{DLQReplayStatus, NextStepType};
 use serde_json::{Value, json};
 
@@ -61,10 +63,10 @@ async fn start(scenario: &Scenario, canary: Value) {
         .await;
 }
 
-/// Without a consumer, the replay waits after its first ten messages.
+/// Without a consumer, the replay waits after its first message.
 async fn start_first_step(scenario: &Scenario) {
     start(scenario, json!({})).await;
-    scenario.until_sent("try", 10).await;
+    scenario.until_sent("try", 1).await;
 }
 
 async fn send_the_rest(scenario: &Scenario, user: &User, command: &str, messages: usize) {
@@ -255,8 +257,10 @@ async fn timed_out_and_settled_late() {
 
 #[tokio::test]
 async fn partly_settled() {
-    let (scenario, user) = set_up("end-unsettled", 15).await;
-    scenario.start_consumer(accept_except("24", "RENEW")).await;
+    let options = ScenarioOptions::with_lock_millis(5000);
+    let scenario = Scenario::with_options("end-unsettled", 15, options).await;
+    let user = User::in_namespace(&scenario.name);
+    scenario.start_consumer(accept_except("16", "RENEW")).await;
     start(&scenario, json!({"stepTimeoutSeconds": 8})).await;
     let command = recommended(&scenario, &user, "Unsettled", NextStepType::SendRest).await;
     scenario
@@ -283,7 +287,7 @@ async fn interrupted() {
             .await
             .lines()
             .count(),
-        10
+        1
     );
 }
 
@@ -309,7 +313,7 @@ async fn expired() {
             .await
             .lines()
             .count(),
-        10
+        1
     );
 }
 
@@ -317,7 +321,7 @@ async fn expired() {
 async fn unconfirmed_after_an_edit() {
     let (scenario, user) = set_up("end-edited", 5).await;
     scenario
-        .create_replay("try", json!({"action": "Replay", "edit": {"setHeaders": [{"name": "fixed", "value": "yes"}]}}))
+        .create_replay("try", json!({"action": "Replay", "strategy": "AllAtOnce", "edit": {"setHeaders": [{"name": "fixed", "value": "yes"}]}}))
         .await;
     scenario.until_sent("try", 5).await;
     let skip =

@@ -187,7 +187,10 @@ async fn source_addresses_select_the_logged_message() {
 async fn skipped_messages_stay_open_until_sent_again() {
     let (scenario, user) = set_up("kr-skipped", 5).await;
     scenario
-        .create_replay("unread", json!({"action": "Replay"}))
+        .create_replay(
+            "unread",
+            json!({"action": "Replay", "strategy": "AllAtOnce"}),
+        )
         .await;
     scenario.until_sent("unread", 5).await;
     let skip =
@@ -233,10 +236,10 @@ async fn newer_and_lost_messages_are_counted() {
     scenario
         .create_replay("stopped", json!({"action": "Replay"}))
         .await;
-    scenario.until_sent("stopped", 10).await;
+    scenario.reject_until(22).await;
+    scenario.until_finished("stopped").await;
     scenario.clients.produce(&scenario.name, 7, 1).await;
     scenario.reject_until(29).await;
-    scenario.until_finished("stopped").await;
     scenario.start_consumer(accept()).await;
     let rest = user.run("rest stopped --yes", 0).await;
     assert_contains(

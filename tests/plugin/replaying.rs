@@ -204,19 +204,19 @@ async fn rest_sends_only_the_remaining_messages_once() {
     // More messages return than the status can list. The consumer starts only after the whole step
     // is sent.
     user.run(
-        "replay kr-rest --limit 70 --include-replayed --first-step 60 --yes --no-wait",
+        "replay kr-rest --limit 70 --include-replayed --strategy all-at-once --yes --no-wait",
         0,
     )
     .await;
     let first = replay_names(&scenario).await.remove(0);
-    scenario.until_sent(&first, 60).await;
+    scenario.until_sent(&first, 70).await;
     user.expect_output(
         &format!("rest {first} --yes"),
         1,
         &["is not a finished replay"],
     )
     .await;
-    scenario.reject_until(140).await;
+    scenario.reject_until(150).await;
     user.run("status kr-rest --watch", 2).await;
     scenario.start_consumer(accept()).await;
     user.expect_output(&format!("rest {first} --yes"), 0, &["Done: 70 processed."])
@@ -226,7 +226,7 @@ async fn rest_sends_only_the_remaining_messages_once() {
         .await;
     assert_eq!(
         times_sent(&scenario, 80).await,
-        [vec![2; 60], vec![1; 10], vec![0; 10]].concat()
+        [vec![2; 70], vec![0; 10]].concat()
     );
 }
 
@@ -360,7 +360,7 @@ async fn nothing_is_sent_without_confirmation_or_the_matching_token() {
 async fn replay_survives_ctrl_c_and_is_controlled_by_queue_name() {
     let (scenario, user) = set_up("kr-control", 30).await;
     let mut terminal = user.run_on_terminal("replay kr-control --yes --step-timeout 10m");
-    terminal.wait_for("10 of 30 sent, 0 processed.").await;
+    terminal.wait_for("1 of 30 sent, 0 processed.").await;
     terminal.wait_for("Group kr-control has no consumer").await;
     terminal.press(CTRL_C);
     let screen = terminal.wait_for_exit(3).await;
@@ -372,12 +372,12 @@ async fn replay_survives_ctrl_c_and_is_controlled_by_queue_name() {
         .await;
     assert!(screen.contains('░') && !piped.contains(['░', '\x1b']));
     assert_contains(&piped, &["Still running."]);
-    user.expect_output("pause kr-control", 0, &["is paused: 10 of 30 sent"])
+    user.expect_output("pause kr-control", 0, &["is paused: 1 of 30 sent"])
         .await;
     let why = user.run("why kr-control", 0).await;
     assert_contains(&why, &["has not ended: paused"]);
     assert!(!why.contains("kubectl redrive replay"), "{why}");
-    user.expect_output(suggested_command(&why, "status"), 4, &["10 of 30 sent"])
+    user.expect_output(suggested_command(&why, "status"), 4, &["1 of 30 sent"])
         .await;
     assert_eq!(
         user.json("rate kr-control 7", 0).await["spec"]["messagesPerSecond"],
@@ -488,7 +488,7 @@ async fn queue_name_never_resolves_to_an_idle_replay_or_a_dismissal() {
     scenario
         .create_replay("running", json!({"action": "Replay"}))
         .await;
-    scenario.until_sent("running", 10).await;
+    scenario.until_sent("running", 1).await;
     user.expect_output(
         "cancel kr-names",
         1,
@@ -499,7 +499,7 @@ async fn queue_name_never_resolves_to_an_idle_replay_or_a_dismissal() {
     user.run("cancel kr-names", 0).await;
     user.run("dismiss kr-names --message 0@29 --yes", 0).await;
     scenario.start_consumer(accept()).await;
-    user.expect_output("rest kr-names --yes", 0, &["Done: 19 processed."])
+    user.expect_output("rest kr-names --yes", 0, &["Done: 28 processed."])
         .await;
 }
 
@@ -651,7 +651,9 @@ async fn rest_keeps_source_topics_and_distinguishes_embedded_payloads() {
 #[tokio::test]
 async fn uncertain_messages_are_reported_until_sent_or_dismissed() {
     let (scenario, user) = set_up("kr-crash", 12).await;
-    scenario.crash_before_first_commit("cut", json!({})).await;
+    // At this rate, a batch has ten messages.
+    let spec = json!({"strategy": "AllAtOnce", "messagesPerSecond": 20});
+    scenario.crash_before_first_commit("cut", spec).await;
     let _successor = Operator::start(&scenario.namespace, &[]).await;
     assert_eq!(scenario.until_finished("cut").await.0, "Interrupted");
     scenario.start_consumer(accept()).await;
@@ -749,7 +751,7 @@ async fn waiting_replay_is_not_reported_as_stale() {
             json!({"action": "Replay", "selection": {"limit": 20}}),
         )
         .await;
-    scenario.until_sent("first", 10).await;
+    scenario.until_sent("first", 1).await;
     backdate(&scenario, &user, "first").await;
     let within_step = user.run("status first", 3).await;
     assert!(
@@ -775,7 +777,7 @@ async fn waiting_replay_is_not_reported_as_stale() {
         !contains_phrase(&status, STALE_WARNING) && !contains_phrase(&list, STALE_WARNING),
         "{status}{list}"
     );
-    assert_contains(&list, &["Paused, 10 of 20 sent"]);
+    assert_contains(&list, &["Paused, 1 of 20 sent"]);
 }
 
 /// Replaces the managed fields, which makes the replay look as if it was last updated long ago.

@@ -253,7 +253,7 @@ async fn sent_messages_are_shown_until_they_settle() {
         queue
             .create_replay(
                 "all",
-                json!({"action": "Replay", "canary": {"stepTimeoutSeconds": 1}}),
+                json!({"action": "Replay", "strategy": "AllAtOnce", "canary": {"stepTimeoutSeconds": 1}}),
             )
             .await;
         assert_eq!(

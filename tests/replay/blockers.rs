@@ -245,7 +245,7 @@ async fn with_a_large_message(name: &str) -> Scenario {
         .await;
     scenario.reject_until(30).await;
     scenario.create_replay("try", replay_spec(json!({}))).await;
-    scenario.until_sent("try", 10).await;
+    scenario.until_sent("try", 1).await;
     scenario
 }
 

@@ -136,7 +136,7 @@ async fn second_replay_succeeds_after_consumer_is_fixed() {
 }
 
 #[tokio::test]
-async fn missing_consumer_stops_replay_after_first_step() {
+async fn missing_consumer_gets_one_message() {
     let scenario = Scenario::with_dead_letters("canary-no-consumer", 30).await;
     scenario
         .create_replay(
@@ -151,7 +151,7 @@ async fn missing_consumer_stops_replay_after_first_step() {
             .replayed("canary-no-consumer", "try", "read_uncommitted")
             .await
             .len(),
-        10
+        1
     );
 }
 
@@ -337,12 +337,7 @@ async fn start_offset_past_log_end_settles_nothing() {
         progress.settled,
         progress.unconfirmed,
     );
-    assert_eq!(
-        actual,
-        ("Unsettled", 10, 0, Some(10)),
-        "{}",
-        message(&status)
-    );
+    assert_eq!(actual, ("Unsettled", 1, 0, Some(1)), "{}", message(&status));
     assert!(
         message(&status).contains("BeyondEnd 1000"),
         "{}",

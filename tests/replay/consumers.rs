@@ -102,20 +102,20 @@ async fn flush_start_offset(scenario: &Scenario, consumers: &[&str]) {
     .await;
 }
 
-/// A group of two members. One keeps renewing the last three messages of the first step while the
-/// other keeps consuming.
+/// A group of two members. One keeps renewing the last message of the first step while the other
+/// keeps consuming.
 struct PartlySettledStep {
     scenario: Scenario,
     consumers: [String; 2],
 }
 
 impl PartlySettledStep {
-    /// Starts a replay and waits until its first step has settled except for those three messages.
+    /// Starts a replay and waits until its first step has settled except for that message.
     async fn begin(name: &str) -> Self {
         let scenario = set_up(name, 60, SHORT_LOCK_MS).await;
         let consumers = [1, 2].map(|number| format!("{name}-{number}"));
         for consumer in &consumers {
-            let rules = accept_except("67-69", "RENEW");
+            let rules = accept_except("69", "RENEW");
             scenario
                 .clients
                 .start_share_consumer(consumer, &scenario.name, &scenario.name, rules)
@@ -124,7 +124,6 @@ impl PartlySettledStep {
         scenario
             .create_replay("try", with_step_timeout(STEP_TIMEOUT_SECONDS))
             .await;
-        until_step_sent(&scenario, "try").await;
         let count_renewals = || async {
             let mut renewals = 0;
             for consumer in &consumers {
@@ -139,7 +138,7 @@ impl PartlySettledStep {
             }
             renewals
         };
-        until("renewals", count_renewals, |renewals| *renewals >= 3).await;
+        until("renewals", count_renewals, |renewals| *renewals >= 1).await;
         flush_start_offset(&scenario, &consumers.each_ref().map(String::as_str)).await;
         Self {
             scenario,
@@ -167,20 +166,20 @@ impl PartlySettledStep {
     }
 }
 
-async fn until_step_sent(scenario: &Scenario, replay: &str) {
+async fn until_waiting(scenario: &Scenario, replay: &str) {
     let sent = |status: &DLQReplayStatus| {
         status
             .step
             .as_ref()
-            .is_some_and(|step| step.sent > 0 && step.sent == step.size)
+            .is_some_and(|step| step.deadline.is_some())
     };
     scenario
-        .until_replay(replay, "the step to be sent", sent)
+        .until_replay(replay, "the wait for a result", sent)
         .await;
 }
 
 #[tokio::test]
-async fn holding_consumer_stops_replay_after_first_step() {
+async fn holding_consumer_gets_one_message() {
     let scenario = set_up("consumers-hold", 30, LONG_LOCK_MS).await;
     scenario.start_consumer(always("HOLD")).await;
     scenario.create_replay("try", with_step_timeout(3)).await;
@@ -190,10 +189,10 @@ async fn holding_consumer_stops_replay_after_first_step() {
         (counts(&status), verdicts(&status)),
         (
             ConsumerProgress {
-                sent: 10,
+                sent: 1,
                 settled: 0,
                 returned: 0,
-                remaining: 20
+                remaining: 29
             },
             vec![StepVerdict::NoneSettled]
         )
@@ -230,7 +229,7 @@ async fn earlier_held_record_is_reported_as_blocking() {
             status.progress.map(|progress| progress.sent),
             status.returned.len()
         ),
-        (Some(10), 0)
+        (Some(1), 0)
     );
 }
 
@@ -315,16 +314,16 @@ async fn replay_waits_for_consumer_that_renews_locks() {
     scenario
         .create_replay("try", with_step_timeout(NO_STEP_TIMEOUT))
         .await;
-    until_step_sent(&scenario, "try").await;
+    until_waiting(&scenario, "try").await;
     let renewals = |seen: &Value| seen["deliveries"].as_array().map_or(0, Vec::len);
     let seen = || {
         scenario
             .clients
             .request("seen", json!({"name": "consumers-renew"}))
     };
-    // Ten messages renewed four times a second reach 480 after 12 seconds, which is longer than two
-    // lock durations.
-    until("renewals", seen, |seen| renewals(seen) > 480).await;
+    // A message that is renewed four times a second reaches 48 after 12 seconds, which is longer
+    // than two lock durations.
+    until("renewals", seen, |seen| renewals(seen) > 48).await;
     let seen = seen().await;
     assert!(
         seen["deliveries"]
@@ -355,7 +354,7 @@ async fn crashing_consumer_returns_messages_at_delivery_limit() {
     scenario
         .create_replay("try", with_step_timeout(NO_STEP_TIMEOUT))
         .await;
-    until_step_sent(&scenario, "try").await;
+    until_waiting(&scenario, "try").await;
     for _ in 0..2 {
         let crashing = scenario.clients.in_separate_process();
         crashing
@@ -365,7 +364,8 @@ async fn crashing_consumer_returns_messages_at_delivery_limit() {
     }
     let (reason, status) = scenario.until_finished("try").await;
     assert_eq!(reason, "MessagesReturned", "{}", message(&status));
-    assert_eq!(counts(&status).sent, 10);
+    // The second part is sent only if the crashed consumer still counts as a member.
+    assert!(counts(&status).sent <= 3, "{}", message(&status));
     assert!(!status.returned.is_empty());
     for returned in &status.returned {
         assert_eq!(
@@ -409,7 +409,7 @@ async fn partly_settled_step_is_followed_and_can_settle_late() {
         .await
         .progress
         .unwrap_or_default();
-    assert_eq!((progress.settled, progress.returned), (7, 0));
+    assert_eq!((progress.settled, progress.returned), (9, 0));
     fixture.change_rules(accept()).await;
     let (reason, status) = fixture.scenario.until_finished("try").await;
     assert_eq!(reason, "AllSettled", "{}", message(&status));
@@ -431,9 +431,9 @@ async fn partly_settled_step_is_followed_and_can_settle_late() {
 #[tokio::test]
 async fn late_return_from_partly_settled_step_stops_replay() {
     let fixture = PartlySettledStep::begin("consumers-late-return").await;
-    fixture.until_second_step().await;
-    fixture.scenario.until_sent("try", 20).await;
-    fixture.change_rules(accept_except("67-69", "REJECT")).await;
+    let second = fixture.until_second_step().await.step.expect("a step").size;
+    fixture.scenario.until_sent("try", 10 + second).await;
+    fixture.change_rules(accept_except("69", "REJECT")).await;
     let PartlySettledStep { scenario, .. } = fixture;
     let (reason, status) = scenario.until_finished("try").await;
     assert_eq!(reason, "MessagesReturned", "{}", message(&status));
@@ -446,15 +446,12 @@ async fn late_return_from_partly_settled_step_stops_replay() {
     } = counts(&status);
     assert_eq!(
         (sent, remaining),
-        (20, 40),
+        (10 + second, 50 - second),
         "the second step is sent and the third is not"
     );
     assert!(!status.returned.is_empty());
     assert!(
-        status
-            .returned
-            .iter()
-            .all(|returned| (7..10).contains(&returned.offset)),
+        status.returned.iter().all(|returned| returned.offset == 9),
         "{:?}",
         status.returned
     );
@@ -467,14 +464,17 @@ async fn stuck_message_blocks_later_steps_and_is_reported() {
     let (reason, status) = scenario.until_finished("try").await;
     assert_eq!(reason, "Unsettled", "{}", message(&status));
     assert!(
-        message(&status).contains("BlockedAt 67"),
+        message(&status).contains("BlockedAt 69"),
         "{}",
         message(&status)
     );
     let ConsumerProgress {
         sent, remaining, ..
     } = counts(&status);
-    assert_eq!((sent, remaining), (20, 40));
+    let [_, second] = &status.steps[..] else {
+        panic!("{:?}", status.steps)
+    };
+    assert_eq!((sent, remaining), (10 + second.size, 50 - second.size));
     scenario.assert_status_matches_kafka("try", &status).await;
 }
 
@@ -485,7 +485,7 @@ async fn records_deleted_after_delivery_count_as_expired() {
     scenario
         .create_replay("try", with_step_timeout(NO_STEP_TIMEOUT))
         .await;
-    until_step_sent(&scenario, "try").await;
+    until_waiting(&scenario, "try").await;
     until_delivery(&scenario, &scenario.name).await;
     let end = scenario
         .clients
@@ -509,26 +509,26 @@ async fn records_deleted_after_delivery_count_as_expired() {
             progress.expired,
             progress.remaining
         ),
-        (10, 0, 10, 20)
+        (1, 0, 1, 29)
     );
     assert_eq!(
         dead_letter_headers(&scenario.dead_letter_topic(), &[&status.sent]).len(),
-        10
+        1
     );
 }
 
 #[tokio::test]
 async fn records_deleted_before_delivery_count_as_expired() {
-    let scenario = set_up("consumers-unread", 30, LONG_LOCK_MS).await;
+    let scenario = set_up("consumers-unread", 10, LONG_LOCK_MS).await;
     scenario
-        .create_replay("try", with_step_timeout(NO_STEP_TIMEOUT))
+        .create_replay("try", replay_spec(json!({"strategy": "AllAtOnce"})))
         .await;
-    until_step_sent(&scenario, "try").await;
+    until_waiting(&scenario, "try").await;
     scenario
         .clients
         .request(
             "deleteRecords",
-            json!({"topic": scenario.name, "partition": 0, "before": 35}),
+            json!({"topic": scenario.name, "partition": 0, "before": 15}),
         )
         .await;
     let (reason, status) = scenario.until_finished("try").await;
@@ -550,7 +550,7 @@ async fn offset_reset_backward_settles_nothing() {
     scenario
         .create_replay("try", with_step_timeout(STEP_TIMEOUT_SECONDS))
         .await;
-    until_step_sent(&scenario, "try").await;
+    until_waiting(&scenario, "try").await;
     let reset =
         json!({"group": scenario.name, "topic": scenario.name, "partition": 0, "offset": 3});
     scenario.clients.request("alterShareOffsets", reset).await;
@@ -570,9 +570,9 @@ async fn offset_reset_past_step_stops_the_replay() {
     scenario
         .create_replay("try", with_step_timeout(NO_STEP_TIMEOUT))
         .await;
-    until_step_sent(&scenario, "try").await;
+    until_waiting(&scenario, "try").await;
     let skip =
-        json!({"group": scenario.name, "topic": scenario.name, "partition": 0, "offset": 40});
+        json!({"group": scenario.name, "topic": scenario.name, "partition": 0, "offset": 31});
     scenario.clients.request("alterShareOffsets", skip).await;
     let (reason, status) = scenario.until_finished("try").await;
     assert_eq!(
@@ -580,10 +580,10 @@ async fn offset_reset_past_step_stops_the_replay() {
         (
             "Unconfirmed",
             ConsumerProgress {
-                sent: 10,
+                sent: 1,
                 settled: 0,
                 returned: 0,
-                remaining: 20
+                remaining: 29
             }
         ),
         "{}",

@@ -279,7 +279,7 @@ async fn suspend_works_while_a_batch_is_in_flight() {
     held.release();
     scenario
         .until_replay("slow", "the batch in flight to be counted", |status| {
-            sent_count(status) == 10
+            sent_count(status) == 1
         })
         .await;
     scenario
@@ -314,7 +314,7 @@ async fn cancel_during_an_unanswered_batch_leaves_none_uncertain() {
     let (reason, status) = scenario.until_finished("try").await;
     assert_eq!(
         (reason.as_str(), send_counts(&status)),
-        ("Cancelled", (10, 0, 10)),
+        ("Cancelled", (1, 0, 19)),
         "{}",
         message(&status)
     );

@@ -122,7 +122,7 @@ async fn broker_crash_causes_no_duplicate_or_unlisted_sends() {
     scenario.start_consumer(accept()).await;
     let ledger = &scenario.ledger();
     let coordinator = "__transaction_state";
-    // Every gate fires in the second step. The claim, the start and the first step take four
+    // Every gate fires in the second batch. The claim, the start and the first batch take four
     // transactions.
     let target_write = scenario.batch_gate("leader-of-target", 2, Side::Response);
     kill_leader_at(&scenario, "leader-of-target", &scenario.name, target_write).await;

@@ -116,7 +116,7 @@ async fn zombie_owner_of_deleted_replay_sends_no_duplicates() {
     let held = scenario
         .kafka
         .proxy
-        .hold(scenario.batch_gate("first", 2, Side::Request));
+        .hold(scenario.second_step_gate("first", Side::Request));
     scenario
         .create_replay("first", replay_spec(json!({})))
         .await;
@@ -354,7 +354,7 @@ async fn ledger_lost_mid_run_stops_replay() {
     let name = "fencing-ledger-mid";
     let scenario = Scenario::with_dead_letters(name, 30).await;
     scenario.create_replay("try", replay_spec(json!({}))).await;
-    scenario.until_sent("try", 10).await;
+    scenario.until_sent("try", 1).await;
     scenario
         .clients
         .request("deleteTopic", json!({"topic": scenario.ledger()}))
@@ -363,13 +363,13 @@ async fn ledger_lost_mid_run_stops_replay() {
     let (reason, status) = scenario.until_finished("try").await;
     assert_eq!(
         (reason.as_str(), counts(&status).sent),
-        ("LedgerLost", 10),
+        ("LedgerLost", 1),
         "{}",
         message(&status)
     );
     assert_eq!(
         scenario.replayed(name, "try", "read_committed").await.len(),
-        10
+        1
     );
     assert_no_duplicates(&scenario).await;
 }
@@ -403,9 +403,9 @@ async fn ledger_recreated_before_commit_is_detected() {
         (
             "LedgerLost",
             SendProgress {
-                sent: 10,
+                sent: 1,
                 uncertain: 0,
-                remaining: 20
+                remaining: 29
             }
         ),
         "{}",
@@ -420,7 +420,7 @@ async fn ledger_recreated_before_commit_is_detected() {
         "{}",
         message(&status)
     );
-    assert_eq!(assert_no_duplicates(&scenario).await, 10);
+    assert_eq!(assert_no_duplicates(&scenario).await, 1);
 }
 
 #[tokio::test]
@@ -431,7 +431,7 @@ async fn takeover_over_slow_connections_reports_exact_counts() {
     scenario.start_consumer(accept()).await;
     let held = kafka
         .proxy
-        .hold(scenario.batch_gate("killed", 2, Side::Response));
+        .hold(scenario.second_step_gate("killed", Side::Response));
     scenario
         .create_replay("killed", replay_spec(json!({})))
         .await;

@@ -209,7 +209,7 @@ async fn step_timeout_pauses_while_queue_is_not_ready() {
     let waiting = scenario.replay("try").await.status.expect("a status");
     assert_eq!(
         (reason(&waiting).as_str(), sent_count(&waiting)),
-        ("DLQNotReady", 10)
+        ("DLQNotReady", 1)
     );
     scenario.apply_dlq(json!({})).await;
     scenario.clients.change_rules(name, accept()).await;
@@ -266,7 +266,7 @@ async fn drop_dead_letters(name: &str, take_over: bool) {
         status
             .progress
             .map(|progress| (progress.sent, progress.settled)),
-        Some((10, 0))
+        Some((1, 0))
     );
 }
 

@@ -1,11 +1,11 @@
 //! Replays to real consumers that take time and can be overloaded. `simulation::busy::pace` has
 //! more cases.
 
-use super::helpers::replay_spec;
+use super::helpers::{replay_spec, until_reason};
 use super::librdkafka::leave_lone_marker;
 use crate::support::busy::{ClientKind, Load, Service};
 use crate::support::{
-    LibrdkafkaConsumer, Scenario, ScenarioOptions, message, reason, until, until_within,
+    LibrdkafkaConsumer, Operator, Scenario, ScenarioOptions, message, reason, until, until_within,
 };
 use redrive::api::{DLQReplayStatus, replay_status};
 use serde_json::{Value, json};
@@ -92,6 +92,43 @@ async fn java_jobs_run_once() {
 }
 
 #[tokio::test]
+async fn first_step_that_would_outlast_the_lock_runs_once() {
+    let replay = async |name: &str, is_handed_over: bool| {
+        let mut scenario = Scenario::with_one_partition(name, 12).await;
+        scenario
+            .create_replay("try", json!({"action": "Replay"}))
+            .await;
+        // A consumer that starts late would get everything that has been sent in one poll.
+        until_reason(&scenario, "try", "Settling").await;
+        scenario
+            .start_consumer(json!({"default": "ACCEPT", "jobMillis": 4000}))
+            .await;
+        if is_handed_over {
+            scenario.until_sent("try", 2).await;
+            scenario.patch_replay("try", json!({"suspend": true})).await;
+            until_reason(&scenario, "try", "Suspended").await;
+            scenario.operator.terminate();
+            scenario.operator.until_exited().await;
+            scenario.operator = Operator::start(name, &[]).await;
+            scenario
+                .patch_replay("try", json!({"suspend": false}))
+                .await;
+        }
+
+        let is_finished = |status: &DLQReplayStatus| status.completion_time.is_some();
+        let replay = scenario.until_replay_within(TIMEOUT, "try", "its end", is_finished);
+        let status = replay.await.status.expect("a status");
+        let runs = scenario.clients.accepted(name).await.len();
+        assert_eq!(
+            (&*reason(&status), runs),
+            ("AllSettled", 12),
+            "{name}: {status:?}"
+        );
+    };
+    tokio::join!(replay("pace-first", false), replay("pace-handover", true));
+}
+
+#[tokio::test]
 async fn librdkafka_jobs_run_once() {
     tokio::join!(
         run_librdkafka_jobs("pace-rdkafka", json!({})),
@@ -102,7 +139,7 @@ async fn librdkafka_jobs_run_once() {
 #[tokio::test]
 async fn consumer_that_renews_its_locks_gets_a_clean_replay() {
     let replay = async |seconds: u64, canary: Value| {
-        let name = format!("pace-renew-{seconds}-{}", canary["initialStepSize"]);
+        let name = format!("pace-renew-{seconds}-{}", canary["stepTimeoutSeconds"]);
         let scenario = Scenario::with_one_partition(&name, 3).await;
         let rules = json!({"default": "ACCEPT", "renewMillis": seconds * 1000});
         scenario.start_consumer(rules).await;
@@ -114,11 +151,11 @@ async fn consumer_that_renews_its_locks_gets_a_clean_replay() {
         let accepted = scenario.clients.accepted(&name).await.len();
         (reason(&status), accepted, message(&status))
     };
-    let advised = || json!({"initialStepSize": 1, "stepTimeoutSeconds": 300});
+    let advised = || json!({"stepTimeoutSeconds": 300});
     let (short, long, by_default) = tokio::join!(
         replay(45, advised()),
         replay(90, advised()),
-        replay(90, json!({"initialStepSize": 10}))
+        replay(90, json!({"stepTimeoutSeconds": 60}))
     );
     for (reason, accepted, message) in [short, long] {
         assert_eq!((&*reason, accepted), ("AllSettled", 3), "{message}");

@@ -15,7 +15,7 @@ async fn recreated_target_stops_replay() {
     let name = "recreated-target-step";
     let scenario = Scenario::with_dead_letters(name, 30).await;
     scenario.create_replay("try", replay_spec(json!({}))).await;
-    scenario.until_sent("try", 10).await;
+    scenario.until_sent("try", 1).await;
     scenario
         .clients
         .request("deleteTopic", json!({"topic": name}))
@@ -24,7 +24,7 @@ async fn recreated_target_stops_replay() {
     let (reason, status) = scenario.until_finished("try").await;
     assert_eq!(
         (reason.as_str(), sent_count(&status)),
-        ("TargetChanged", 10),
+        ("TargetChanged", 1),
         "{}",
         message(&status)
     );
@@ -43,7 +43,7 @@ async fn deleted_dead_letter_topic_stops_replay() {
     let name = "recreated-dlq-step";
     let scenario = Scenario::with_dead_letters(name, 30).await;
     scenario.create_replay("try", replay_spec(json!({}))).await;
-    scenario.until_sent("try", 10).await;
+    scenario.until_sent("try", 1).await;
     scenario
         .clients
         .request(
@@ -54,7 +54,7 @@ async fn deleted_dead_letter_topic_stops_replay() {
     let (reason, status) = scenario.until_finished("try").await;
     assert_eq!(
         (reason.as_str(), sent_count(&status)),
-        ("TargetChanged", 10),
+        ("TargetChanged", 1),
         "{}",
         message(&status)
     );
@@ -63,7 +63,7 @@ async fn deleted_dead_letter_topic_stops_replay() {
             .replayed(name, "try", "read_uncommitted")
             .await
             .len(),
-        10
+        1
     );
 }
 
@@ -92,13 +92,13 @@ async fn target_recreated_before_commit_counts_batch_as_sent() {
     assert_eq!(reason, "TargetChanged", "{}", message(&status));
     assert_eq!(
         (progress.sent, progress.uncertain, progress.remaining),
-        (10, 0, 20),
+        (1, 0, 29),
         "{}",
         message(&status)
     );
     assert_eq!(
         dead_letter_headers(&scenario.dead_letter_topic(), &[&status.sent]).len(),
-        10
+        1
     );
     assert!(
         scenario
@@ -139,7 +139,7 @@ async fn unacknowledged_batch_is_not_retried_on_new_target() {
     assert_eq!(reason, "TargetChanged", "{}", message(&status));
     assert_eq!(
         (progress.sent, progress.uncertain, progress.remaining),
-        (0, 10, 20),
+        (0, 1, 29),
         "{}",
         message(&status)
     );

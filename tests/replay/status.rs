@@ -234,7 +234,7 @@ async fn final_status_is_written_once_rbac_is_restored() {
     scenario
         .create_replay(
             "try",
-            json!({"action": "Replay", "messagesPerSecond": 1000, "canary": canary}),
+            json!({"action": "Replay", "strategy": "AllAtOnce", "messagesPerSecond": 1000, "canary": canary}),
         )
         .await;
     until_reason(&scenario, "try", "Settling").await;

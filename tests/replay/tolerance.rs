@@ -81,17 +81,17 @@ async fn one_replay_delivers_all_but_the_poison_messages() {
 async fn returns_count_across_a_pause_and_a_handover() {
     let mut scenario = Scenario::with_one_partition("tolerance-handover", 30).await;
     scenario.create_replay("try", tolerating(json!(3))).await;
-    scenario.until_sent("try", 10).await;
+    scenario.until_sent("try", 1).await;
     scenario.patch_replay("try", json!({"suspend": true})).await;
     until_reason(&scenario, "try", "Suspended").await;
-    scenario.start_consumer(poison([2, 7, 25])).await;
+    scenario.start_consumer(poison([0, 7, 25])).await;
     scenario
-        .until_replay("try", "the first step's results", |status| {
+        .until_replay("try", "the first result", |status| {
             counts(status)
                 == ToleranceProgress {
-                    sent: 10,
-                    settled: 8,
-                    returned: 2,
+                    sent: 1,
+                    settled: 0,
+                    returned: 1,
                 }
         })
         .await;
@@ -121,15 +121,12 @@ async fn returns_count_across_a_pause_and_a_handover() {
             .iter()
             .map(|entry| entry.offset)
             .collect::<Vec<_>>(),
-        [2, 7, 25]
+        [0, 7, 25]
     );
+    assert_eq!((status.steps[0].settled, status.steps[0].returned), (0, 1));
     assert_eq!(
-        status
-            .steps
-            .iter()
-            .map(|step| (step.settled, step.returned))
-            .collect::<Vec<_>>(),
-        [(8, 2), (19, 1)]
+        status.steps.iter().map(|step| step.returned).sum::<i64>(),
+        3
     );
 }
 
@@ -165,7 +162,10 @@ async fn late_returns_are_tolerated() {
     let scenario = Scenario::with_one_partition("tolerance-late", 10).await;
     let canary = json!({"maxReturned": 2, "stepTimeoutSeconds": 1, "consumerWaitSeconds": 0});
     scenario
-        .create_replay("try", replay_spec(json!({"canary": canary})))
+        .create_replay(
+            "try",
+            replay_spec(json!({"strategy": "AllAtOnce", "canary": canary})),
+        )
         .await;
     assert_eq!(scenario.until_finished("try").await.0, "NoneSettled");
     scenario.start_consumer(poison([3, 6])).await;

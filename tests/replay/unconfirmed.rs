@@ -12,7 +12,9 @@ const MESSAGES: i64 = 5;
 /// Starts a replay named `try`, which has sent all messages and waits for a consumer.
 async fn waiting_replay(name: &str) -> Scenario {
     let scenario = Scenario::with_one_partition(name, MESSAGES as usize).await;
-    scenario.create_replay("try", replay_spec(json!({}))).await;
+    scenario
+        .create_replay("try", replay_spec(json!({"strategy": "AllAtOnce"})))
+        .await;
     until_reason(&scenario, "try", "Settling").await;
     scenario
 }
@@ -22,7 +24,10 @@ async fn timed_out_replay(name: &str) -> Scenario {
     let scenario = Scenario::with_one_partition(name, MESSAGES as usize).await;
     let canary = json!({"stepTimeoutSeconds": 1, "consumerWaitSeconds": 0});
     scenario
-        .create_replay("try", replay_spec(json!({"canary": canary})))
+        .create_replay(
+            "try",
+            replay_spec(json!({"strategy": "AllAtOnce", "canary": canary})),
+        )
         .await;
     assert_eq!(scenario.until_finished("try").await.0, "NoneSettled");
     scenario

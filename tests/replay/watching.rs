@@ -36,9 +36,11 @@ fn short_timeout_spec() -> Value {
 
 /// Runs a replay named `try` that times out after sending ten messages, because the group has no
 /// consumer.
-async fn timed_out_replay(name: &str, count: usize) -> Scenario {
-    let scenario = Scenario::with_one_partition(name, count).await;
-    scenario.create_replay("try", short_timeout_spec()).await;
+async fn timed_out_replay(name: &str) -> Scenario {
+    let scenario = Scenario::with_one_partition(name, 10).await;
+    let mut spec = short_timeout_spec();
+    spec["strategy"] = json!("AllAtOnce");
+    scenario.create_replay("try", spec).await;
     let (reason, status) = scenario.until_finished("try").await;
     let text = message(&status);
     assert_eq!(
@@ -93,7 +95,7 @@ async fn restart_operator(scenario: &mut Scenario) {
 
 #[tokio::test]
 async fn late_settlement_after_a_restart_succeeds() {
-    let mut scenario = timed_out_replay("watching-late", 10).await;
+    let mut scenario = timed_out_replay("watching-late").await;
     restart_operator(&mut scenario).await;
     scenario.start_consumer(accept()).await;
     let status = until_watch_ends(&scenario).await;
@@ -121,12 +123,14 @@ async fn late_settlement_after_a_restart_succeeds() {
 
 #[tokio::test]
 async fn rest_replay_runs_during_the_watch_without_duplicates() {
-    let scenario = timed_out_replay("watching-rest", 15).await;
+    let scenario = Scenario::with_one_partition("watching-rest", 15).await;
+    scenario.create_replay("try", short_timeout_spec()).await;
+    assert_eq!(scenario.until_finished("try").await.0, "NoneSettled");
     until_message(&scenario, "kubectl redrive rest try -n watching-rest").await;
     scenario
         .create_replay("rest", json!({"action": "Replay"}))
         .await;
-    scenario.until_sent("rest", 5).await;
+    scenario.until_sent("rest", 1).await;
     scenario.start_consumer(accept()).await;
     let status = until_watch_ends(&scenario).await;
     assert_eq!(
@@ -134,8 +138,8 @@ async fn rest_replay_runs_during_the_watch_without_duplicates() {
         (
             "SettledLate",
             WatchProgress {
-                sent: 10,
-                settled: 10,
+                sent: 1,
+                settled: 1,
                 returned: 0,
                 unsettled: Some(0)
             }
@@ -144,13 +148,13 @@ async fn rest_replay_runs_during_the_watch_without_duplicates() {
     let (reason, rest) = scenario.until_finished("rest").await;
     assert_eq!(
         (reason.as_str(), ranges(&rest.sent), &rest.watch),
-        ("AllSettled", vec!["10-14"], &None)
+        ("AllSettled", vec!["1-14"], &None)
     );
 }
 
 #[tokio::test]
 async fn returns_after_the_end_are_reported() {
-    let scenario = timed_out_replay("watching-back", 10).await;
+    let scenario = timed_out_replay("watching-back").await;
     scenario
         .start_consumer(accept_except("13,16", "REJECT"))
         .await;
@@ -181,7 +185,7 @@ async fn status_lists_unsettled_messages_after_a_return() {
         .start_consumer(json!({"default": "RENEW", "rules": [{"then": "REJECT", "offsets": "10"}]}))
         .await;
     scenario
-        .create_replay("try", json!({"action": "Replay"}))
+        .create_replay("try", json!({"action": "Replay", "strategy": "AllAtOnce"}))
         .await;
     let status = until_message(&scenario, "9 sent messages have no result yet").await;
     assert_eq!(
@@ -209,9 +213,9 @@ async fn counts_keep_updating_after_cancel_or_interruption() {
         ("watching-cancel", "Cancelled"),
         ("watching-killed", "Interrupted"),
     ] {
-        let mut scenario = Scenario::with_one_partition(name, 15).await;
+        let mut scenario = Scenario::with_one_partition(name, 10).await;
         scenario
-            .create_replay("try", json!({"action": "Replay"}))
+            .create_replay("try", json!({"action": "Replay", "strategy": "AllAtOnce"}))
             .await;
         scenario.until_sent("try", 10).await;
         match expected_reason {
@@ -238,7 +242,7 @@ async fn counts_keep_updating_after_cancel_or_interruption() {
 
 #[tokio::test]
 async fn expired_messages_are_listed_and_can_be_selected() {
-    let scenario = timed_out_replay("watching-expired", 10).await;
+    let scenario = timed_out_replay("watching-expired").await;
     scenario
         .clients
         .request(
@@ -317,7 +321,7 @@ async fn slow_consumer_extends_the_last_step() {
     scenario
         .create_replay(
             "try",
-            json!({"action": "Replay", "canary": {"stepTimeoutSeconds": 20}}),
+            json!({"action": "Replay", "strategy": "AllAtOnce", "canary": {"stepTimeoutSeconds": 20}}),
         )
         .await;
     let timeout_seconds = |status: &DLQReplayStatus| {

@@ -111,7 +111,7 @@ impl GroupScenario {
         .await;
     }
 
-    /// Creates a DLQReplay whose first step is one message, as the plugin does for this kind.
+    /// Creates a DLQReplay whose first step is one message.
     pub async fn create_replay(&self, name: &str, overrides: Value) {
         let spec = json!({"dlqRef": self.dlq_ref(), "canary": {"initialStepSize": 1}, "messagesPerSecond": 1000});
         self.base

@@ -26,7 +26,7 @@ from pathlib import Path
 
 from confluent_kafka import Consumer, Message, Producer, ShareConsumer
 
-RETRY_DELAY_SECONDS = 40
+RETRY_DELAY_SECONDS = 71
 GIVE_UP_SECONDS = 20
 
 SERVERS, GROUP, STYLE, *TOPICS = sys.argv[1:]

@@ -525,16 +525,24 @@ impl Scenario {
         }
     }
 
+    /// Matches the batch with the eleventh dead letter, however many batches the first step took.
+    pub fn second_step_gate(&self, replay: &str, side: Side) -> Gate {
+        let mut gate = self.batch_gate(replay, 1, side);
+        gate.contains
+            .push(format!("{}-0@10", self.dead_letter_topic()));
+        gate
+    }
+
     /// Starts a replay, and kills the operator while its first batch is on the way to the broker.
     /// The batch never arrives, but the next owner cannot know that, so its messages are uncertain.
     pub async fn crash_before_first_commit(&self, name: &str, mut spec: Value) {
         // Each partition's records can have a request of their own.
         let gate = self.batch_gate(name, 1, Side::Request);
         let held = self.kafka.proxy.hold_with_retries(gate);
-        merge(
-            &mut spec,
-            json!({"action": "Replay", "messagesPerSecond": 1000}),
-        );
+        spec["action"] = "Replay".into();
+        if spec.get("messagesPerSecond").is_none() {
+            spec["messagesPerSecond"] = 1000.into();
+        }
         self.create_replay(name, spec).await;
         held.reached().await;
         self.operator.kill();

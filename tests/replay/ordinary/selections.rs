@@ -229,7 +229,7 @@ async fn returned_message_with_two_dead_letters_is_sent_once() {
     scenario
         .create_replay("first", json!({"action": "Replay"}))
         .await;
-    scenario.until_sent("first", 4).await;
+    scenario.until_sent("first", 1).await;
     scenario.reject_until(8).await;
     scenario.until_finished("first").await;
     scenario.start_consumer(accept()).await;

@@ -151,8 +151,8 @@ async fn failures_with_dead_lettering_off_do_not_settle() {
     let name = "takeover-dropped";
     let scenario = Scenario::with_dead_letters(name, 20).await;
     scenario.start_consumer(json!({"default": "HOLD"})).await;
-    let canary = json!({"initialStepSize": 20, "stepTimeoutSeconds": 6});
-    let spec = json!({"action": "Replay", "canary": canary, "messagesPerSecond": 1000, "onInterruption": "Resume"});
+    let canary = json!({"stepTimeoutSeconds": 6});
+    let spec = json!({"action": "Replay", "strategy": "AllAtOnce", "canary": canary, "messagesPerSecond": 1000, "onInterruption": "Resume"});
     scenario.create_replay("all", spec).await;
     scenario.until_sent("all", 20).await;
     scenario.operator.kill();
@@ -337,7 +337,7 @@ async fn next_owner_resolves_doubt_left_by_a_cancel() {
         message(&status)
     );
     // The batch has arrived before the next owner looked for it.
-    assert_eq!(send_counts(&status), (10, 0, 30), "{}", message(&status));
+    assert_eq!(send_counts(&status), (1, 0, 39), "{}", message(&status));
     scenario.assert_status_matches_kafka("slow", &status).await;
 }
 

@@ -121,7 +121,7 @@ async fn kill_before_produce_ack_counts_batch_as_sent() {
     // The batch is appended to the target, but the operator never receives the acknowledgement.
     let trigger = |scenario: &Scenario| scenario.batch_gate("killed", 1, Side::Response);
     let status = kill_at("takeover-unacked", trigger, Release::BeforeTakeover).await;
-    assert_eq!(send_counts(&status), (10, 0, 50));
+    assert_eq!(send_counts(&status), (1, 0, 59));
 }
 
 #[tokio::test]
@@ -135,7 +135,7 @@ async fn kill_before_ledger_write_counts_batch_as_sent() {
         )
     };
     let status = kill_at("takeover-unledgered", trigger, Release::AfterTakeover).await;
-    assert_eq!(send_counts(&status), (10, 0, 50));
+    assert_eq!(send_counts(&status), (1, 0, 59));
 }
 
 #[tokio::test]
@@ -144,7 +144,7 @@ async fn kill_before_commit_counts_batch_as_sent() {
     // outcome.
     let trigger = |scenario: &Scenario| gate(END_TXN, 4, Side::Request, &[&scenario.ledger()]);
     let status = kill_at("takeover-uncommitted", trigger, Release::AfterTakeover).await;
-    assert_eq!(send_counts(&status), (10, 0, 50));
+    assert_eq!(send_counts(&status), (1, 0, 59));
 }
 
 #[tokio::test]
@@ -153,7 +153,7 @@ async fn kill_before_commit_response_counts_batch_as_sent() {
     let status = kill_at("takeover-committed", trigger, Release::BeforeTakeover).await;
     assert_eq!(
         dead_letter_headers("", &[&status.sent]).len(),
-        10,
+        1,
         "a committed batch is sent even if the response was lost"
     );
 }
@@ -162,7 +162,7 @@ async fn kill_before_commit_response_counts_batch_as_sent() {
 async fn kill_before_status_write_counts_batch_as_sent() {
     let trigger = |scenario: &Scenario| gate(END_TXN, 4, Side::Response, &[&scenario.ledger()]);
     let status = kill_at("takeover-unreported", trigger, Release::BeforeKill).await;
-    assert!(dead_letter_headers("", &[&status.sent]).len() >= 10);
+    assert_eq!(dead_letter_headers("", &[&status.sent]).len(), 1);
 }
 
 #[tokio::test]
@@ -170,15 +170,14 @@ async fn kill_between_steps_leaves_the_rest_to_next_replay() {
     let name = "replay-third";
     let scenario = Scenario::with_dead_letters(name, 60).await;
     scenario.start_consumer(accept()).await;
-    // The claim and the start take one transaction each and every step takes two, so the ninth is
-    // the intent of step 4. Its commit is lost, so that step never begins.
-    let gate = Gate {
-        api: END_TXN,
-        contains: vec![scenario.ledger()],
-        nth: 9,
-        side: Side::Request,
-    };
-    let held = scenario.kafka.proxy.hold(gate);
+    // The intent of step 4 is lost, so that step never begins.
+    let intent = gate(
+        PRODUCE,
+        1,
+        Side::Request,
+        &[&scenario.ledger(), r#""step":4"#],
+    );
+    let held = scenario.kafka.proxy.hold(intent);
     scenario
         .create_replay(
             "killed",
@@ -222,7 +221,7 @@ async fn zombie_leader_sends_only_its_uncertain_batch() {
     let held = scenario
         .kafka
         .proxy
-        .hold(scenario.batch_gate("killed", 2, Side::Request));
+        .hold(scenario.second_step_gate("killed", Side::Request));
     scenario
         .create_replay(
             "killed",

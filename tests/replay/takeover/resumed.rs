@@ -55,14 +55,14 @@ fn resume_spec() -> Value {
 
 #[tokio::test]
 async fn resume_does_not_resend_uncertain_messages() {
-    let trigger = |scenario: &Scenario| scenario.batch_gate("resumed", 2, Side::Request);
+    let trigger = |scenario: &Scenario| scenario.second_step_gate("resumed", Side::Request);
     let status = resume_after_kill_at("takeover-resumed", trigger, resume_spec()).await;
     assert_eq!(send_counts(&status), (40, 20, 0));
 }
 
 #[tokio::test]
 async fn batch_that_was_written_before_the_crash_settles() {
-    let trigger = |scenario: &Scenario| scenario.batch_gate("resumed", 2, Side::Response);
+    let trigger = |scenario: &Scenario| scenario.second_step_gate("resumed", Side::Response);
     let status = resume_after_kill_at("takeover-written", trigger, resume_spec()).await;
     assert_eq!(send_counts(&status), (60, 0, 0));
 }
@@ -166,7 +166,7 @@ async fn graceful_shutdown_finishes_the_batch_in_flight() {
     let held = scenario
         .kafka
         .proxy
-        .hold(scenario.batch_gate("resumed", 2, Side::Response));
+        .hold(scenario.second_step_gate("resumed", Side::Response));
     scenario
         .create_replay("resumed", replay_spec(json!({})))
         .await;

@@ -15,7 +15,7 @@ fn unconfirmed(status: &DLQReplayStatus) -> Option<i64> {
 
 #[tokio::test]
 async fn messages_never_settle_once_dead_letters_may_be_dropped() {
-    let mut scenario = timed_out_replay("watching-dropped", 10).await;
+    let mut scenario = timed_out_replay("watching-dropped").await;
     let disable = json!({"errors.deadletterqueue.group.enable": "false"});
     scenario
         .clients
@@ -83,10 +83,10 @@ async fn target_groups_dlq_may_appear_late_but_needs_the_prefix() {
     assert_eq!(
         counts(&status),
         WatchProgress {
-            sent: 10,
+            sent: 1,
             settled: 0,
             returned: 0,
-            unsettled: Some(10)
+            unsettled: Some(1)
         },
         "{}",
         message(&status)
@@ -99,9 +99,9 @@ async fn target_groups_dlq_may_appear_late_but_needs_the_prefix() {
         .until_replay("late", "the returns", |status| {
             counts(status)
                 == WatchProgress {
-                    sent: 10,
+                    sent: 1,
                     settled: 0,
-                    returned: 10,
+                    returned: 1,
                     unsettled: Some(0),
                 }
         })
@@ -112,7 +112,7 @@ async fn target_groups_dlq_may_appear_late_but_needs_the_prefix() {
     scenario
         .create_replay("try", json!({"action": "Replay", "target": target}))
         .await;
-    scenario.until_sent("try", 10).await;
+    scenario.until_sent("try", 1).await;
     let prefix = json!({"errors.deadletterqueue.topic.name.prefix": "dlq.watching"});
     scenario
         .clients
@@ -136,13 +136,13 @@ async fn target_groups_dlq_may_appear_late_but_needs_the_prefix() {
         .await;
     scenario.patch_replay("try", json!({"cancel": true})).await;
     let status = until_status(&scenario, "unconfirmed messages", |status| {
-        status.completion_time.is_some() && unconfirmed(status) == Some(10)
+        status.completion_time.is_some() && unconfirmed(status) == Some(1)
     })
     .await;
     assert_eq!(
         counts(&status),
         WatchProgress {
-            sent: 10,
+            sent: 1,
             settled: 0,
             returned: 0,
             unsettled: Some(0)

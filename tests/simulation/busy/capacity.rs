@@ -89,9 +89,17 @@ impl World<Service> {
 
     /// Replays everything with the defaults, and returns the finished replay.
     pub fn replay_by_hand(&mut self) -> DLQReplay {
+        self.start_replay_by_hand();
+        self.finish_replay_by_hand()
+    }
+
+    pub fn start_replay_by_hand(&mut self) {
         let spec = json!({"dlqRef": self.queue().dlq_ref(), "action": "Replay"});
         let replay = DLQReplay::new("manual", serde_json::from_value(spec).expect("a spec"));
         self.api.replays.create(replay, "manual");
+    }
+
+    pub fn finish_replay_by_hand(&mut self) -> DLQReplay {
         self.run_until("the replay has finished", 30 * MINUTE, |world| {
             replay_status::is_finished(&world.api.replays.objects["manual"])
         });

@@ -74,7 +74,12 @@ fn slow_jobs() -> Vec<SlowJobs> {
             ..APPLICATION
         },
     ];
-    let times = [(1000, 30_000), (2000, 30_000), (350, 10_000)];
+    let times = [
+        (1000, 30_000),
+        (2000, 30_000),
+        (350, 10_000),
+        (4000, 30_000),
+    ];
     setups
         .map(|setup| {
             times.map(|(job_time, lock)| SlowJobs {
@@ -141,9 +146,11 @@ fn new_leader_keeps_the_step_size(case: &SlowJobs, rng: Rng) -> World<Service> {
 cases!(automatic_replay_runs_slow_jobs_once, slow_jobs());
 fn automatic_replay_runs_slow_jobs_once(case: &SlowJobs, rng: Rng) -> World<Service> {
     let mut world = case.with_backlog(json!({}), rng);
-    world.run_until("the jobs have run", 12 * MINUTE, |world| {
-        world.late_jobs() > 0 || world.outcome(160).left == 0
-    });
+    world.run_until(
+        "the jobs have run",
+        12 * MINUTE * (case.job_time / 2000).max(1),
+        |world| world.late_jobs() > 0 || world.outcome(160).left == 0,
+    );
     assert_eq!((world.late_jobs(), world.outcome(160).duplicates), (0, 0));
     world
 }
@@ -158,7 +165,14 @@ cases!(
 );
 fn step_that_outlasts_the_lock_is_reported(case: &SlowJobs, rng: Rng) -> World<Service> {
     let mut world = case.with_backlog(json!({"autoReplay": null}), rng);
-    let status = json!(world.replay_by_hand().status).to_string();
+    // The jobs become slow only after the first step has been timed.
+    world.set_job_time(0);
+    world.start_replay_by_hand();
+    world.run_until("the first step is done", MINUTE, |world| {
+        world.outcome(160).left <= 150
+    });
+    world.set_job_time(case.job_time);
+    let status = json!(world.finish_replay_by_hand().status).to_string();
     assert!(world.late_jobs() > 0);
     assert!(status.contains("may have run more than once"), "{status}");
     world

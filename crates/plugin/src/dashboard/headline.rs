@@ -195,7 +195,7 @@ fn current_step(step: &Step, now: Timestamp) -> String {
         step.deadline.as_ref().filter(|deadline| deadline.0 > now),
         step.sent - step.settled - step.returned,
     ) {
-        (Some(deadline), pending @ 1..) if step.sent == step.size => {
+        (Some(deadline), pending @ 1..) => {
             format!(
                 "The consumers have {} left for {}.",
                 duration(deadline.0.duration_since(now)),
