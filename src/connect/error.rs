@@ -71,11 +71,7 @@ pub enum ConnectError {
         what: &'static str,
         listener: String,
     },
-    #[error(
-        "Redrive does not log in, because the password or token would be sent without TLS. Use a \
-         listener with TLS and set spec.kafka.tls: {{}}, which neither an empty tls: nor SASL_SSL:// \
-         replaces. Only on a trusted network, set spec.kafka.sasl.allowPlaintext: true instead"
-    )]
+    #[error("{}", redrive_core::verify::LOGIN_WITHOUT_TLS)]
     LoginWithoutTls,
     #[error("spec.kafka names nothing that this version can connect to")]
     NoConnection,

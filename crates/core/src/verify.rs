@@ -7,6 +7,7 @@
 //! - `rules` and `share_group` judge the claims, without I/O.
 //! - `evidence` gathers what they need. For that, `positions` compares sampled dead letters with the
 //!   records that they name, and `related` looks at the group's other topics.
+//! - `setup` finds what keeps a ShareGroupDLQ from being Ready.
 //! - `wrong_sends` opens the messages again that a wrong mapping has closed.
 
 mod evidence;
@@ -15,6 +16,7 @@ pub mod positions;
 mod related;
 pub mod retry_topics;
 mod rules;
+pub mod setup;
 pub mod share_group;
 pub mod wrong_sends;
 
@@ -23,6 +25,12 @@ pub use self::related::{OtherTopic, Related, retrying_group};
 pub use self::rules::{Claims, RENAME, judge, names_ledger};
 use crate::api::DlqReason;
 use crate::api::conditions::ConditionStatus;
+
+/// The operator finds this out when it connects, and `check -f` from the spec alone.
+pub const LOGIN_WITHOUT_TLS: &str = "Redrive does not log in, because the password or token would \
+    be sent without TLS. Use a listener with TLS and set spec.kafka.tls: {}, which neither an \
+    empty tls: nor SASL_SSL:// replaces. Only on a trusted network, set \
+    spec.kafka.sasl.allowPlaintext: true instead";
 
 /// What the condition `Verified` reports.
 #[derive(Clone, Debug, PartialEq, Eq)]

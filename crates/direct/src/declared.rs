@@ -7,7 +7,7 @@ use redrive_api::{
 use redrive_core::format::Format;
 use redrive_core::queue::directory::{DeclaredQueue, Directory};
 use serde_json::{Value, json};
-use std::collections::BTreeSet;
+use std::collections::{BTreeMap, BTreeSet};
 
 pub enum Manifest {
     Share(Box<ShareGroupDLQ>),
@@ -61,15 +61,43 @@ impl Manifest {
 
 /// Stands in for the operator's cache of queues. All are on the one cluster that the command reads.
 #[derive(Default)]
-pub struct Declared(Mutex<Vec<DeclaredQueue>>);
+pub struct Declared {
+    queues: Mutex<Vec<DeclaredQueue>>,
+    /// The first ShareGroupDLQ of each group, as `<namespace>/<name>`.
+    share_groups: Mutex<BTreeMap<String, String>>,
+    /// The topics that Strimzi is told to create or change.
+    kafka_topics: Mutex<BTreeSet<String>>,
+}
 
 impl Declared {
+    pub fn add_kafka_topic(&self, manifest: &Value) {
+        let name = manifest["spec"]["topicName"].as_str();
+        let name = name.or(manifest["metadata"]["name"].as_str());
+        self.kafka_topics.lock().extend(name.map(str::to_owned));
+    }
+
+    pub fn has_kafka_topic(&self, topic: &str) -> bool {
+        self.kafka_topics.lock().contains(topic)
+    }
+
+    /// Returns an earlier ShareGroupDLQ for the same group.
+    pub fn rival(&self, queue: &dyn QueueResource) -> Option<String> {
+        let first = self.share_groups.lock().get(queue.group_id()).cloned();
+        first.filter(|first| *first != full_name(queue))
+    }
+
     pub fn add(&self, queue: &dyn QueueResource) {
+        if queue.application().is_none() {
+            let mut groups = self.share_groups.lock();
+            groups
+                .entry(queue.group_id().into())
+                .or_insert_with(|| full_name(queue));
+        }
         let Some(topic) = queue.declared_topic() else {
             return;
         };
         let format = queue.application().map(Format::of_application);
-        self.0.lock().push(DeclaredQueue {
+        self.queues.lock().push(DeclaredQueue {
             namespace: queue.queue_namespace().into(),
             reference: queue.dlq_ref(),
             group: queue.group_id().into(),
@@ -79,9 +107,14 @@ impl Declared {
     }
 }
 
+fn full_name(queue: &dyn QueueResource) -> String {
+    let name = format!("{}/{}", queue.queue_namespace(), queue.queue_name());
+    name.trim_start_matches('/').into()
+}
+
 impl Directory for Declared {
     fn find(&self, _: &str, group: &str, topics: &BTreeSet<String>) -> Vec<DeclaredQueue> {
         let matches = |it: &&DeclaredQueue| it.group == group || topics.contains(&it.topic);
-        self.0.lock().iter().filter(matches).cloned().collect()
+        self.queues.lock().iter().filter(matches).cloned().collect()
     }
 }

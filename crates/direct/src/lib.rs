@@ -4,7 +4,7 @@
 //! - `config` turns a `client.properties` into connection settings.
 //! - `connection` checks that every broker can be reached.
 //! - `observe` gives a queue's manifest the status that its queries start from.
-//! - `verify` checks a manifest against Kafka.
+//! - `verify` checks a manifest against Kafka, and `setup` whether a ShareGroupDLQ would be Ready.
 //!
 //! Each error is a message for the user, with the cause and the remedy. The methods return boxed
 //! futures, so that the core's code is compiled here, and not after this crate in the binary.
@@ -13,6 +13,7 @@ mod config;
 mod connection;
 mod declared;
 mod observe;
+mod setup;
 mod verify;
 
 use self::config::ClientConfig;
@@ -31,17 +32,20 @@ use redrive_core::payload::schemas::{PayloadError, SchemaStore};
 use redrive_core::query::{self, Page, QueryCache, QueryError, discover};
 use redrive_core::queue::Queue;
 use redrive_core::queue::handle::Services;
+use redrive_core::queue::loss::BrokerSettings;
 use redrive_core::queue::observations::Observations;
 use redrive_core::resolver::ResolveError;
-use redrive_kafka::admin::Admin;
+use redrive_kafka::TopicId;
+use redrive_kafka::admin::{Admin, Cluster};
 use redrive_kafka::settings::Settings;
 use redrive_kafka::share_groups::GroupKind;
-use redrive_ledger::{DEFAULT_TOPIC, Ledger, LedgerError, LedgerSpec};
+use redrive_ledger::{DEFAULT_TOPIC, Ledger, LedgerError, LedgerSnapshot, LedgerSpec};
 use serde_json::Value;
 use std::collections::BTreeMap;
 use std::path::Path;
 use std::sync::Arc;
 use std::time::Duration;
+use tokio::sync::OnceCell;
 
 /// A command is short, so what it has read once stays valid.
 const MAX_AGE: Duration = Duration::from_hours(1);
@@ -52,6 +56,8 @@ pub struct Direct {
     settings: Settings,
     admin: Admin,
     cluster_id: String,
+    /// Read for the first ShareGroupDLQ that is checked.
+    cluster: OnceCell<(Cluster, BTreeMap<i32, BrokerSettings>)>,
     groups: Arc<BTreeMap<String, GroupKind>>,
     /// The name that the ledger has or would have.
     ledger_topic: String,
@@ -116,6 +122,7 @@ impl Direct {
         .map_err(cannot_read)?;
         Ok(Self {
             cluster_id,
+            cluster: OnceCell::new(),
             has_offsets_topic: !groups.is_empty() || offsets_topic.found().is_some(),
             groups: Arc::new(groups.into_iter().map(|it| (it.id, it.kind)).collect()),
             ledger_topic: ledger_topic.into(),
@@ -146,16 +153,32 @@ impl Direct {
 
     /// Returns whether the topic has any entry of a ledger.
     async fn read_ledger(&mut self, topic: &str) -> Result<bool, LedgerError> {
-        /// A running replay keeps a transaction open, which queries cope with.
-        const WAIT: Duration = Duration::from_millis(200);
-        let Some(ledger) = Ledger::find(&self.admin, topic).await? else {
+        let Some(snapshot) = self.ledger_snapshot().await? else {
             return Ok(false);
         };
-        let follower = self.services.ledgers.follower(&self.settings, &self.admin);
-        let snapshot = follower.read_within(&ledger, WAIT).await?;
         self.services.ledger.topic = topic.into();
         self.backlogs = Backlogs::new(topic);
         Ok(!snapshot.dead_letter_topics().is_empty())
+    }
+
+    async fn ledger_snapshot(&self) -> Result<Option<LedgerSnapshot>, LedgerError> {
+        /// A running replay keeps a transaction open, which queries cope with.
+        const WAIT: Duration = Duration::from_millis(200);
+        let Some(ledger) = Ledger::find(&self.admin, &self.ledger_topic).await? else {
+            return Ok(None);
+        };
+        let follower = self.services.ledgers.follower(&self.settings, &self.admin);
+        Ok(Some(follower.read_within(&ledger, WAIT).await?))
+    }
+
+    /// Whether an operator has created the topic. `None` if ACLs hide the ledger.
+    async fn has_created(&self, topic: TopicId) -> Result<Option<bool>, String> {
+        let snapshot = match self.ledger_snapshot().await {
+            Err(error) if error.is_denied() => return Ok(None),
+            snapshot => snapshot.map_err(cannot_read)?,
+        };
+        let owned = snapshot.as_ref().and_then(|it| it.summary().owned(topic));
+        Ok(Some(owned.is_some_and(|owned| !owned.adopted)))
     }
 
     /// Returns what every count leaves out, if anything.
@@ -187,8 +210,12 @@ impl Direct {
         })
     }
 
-    /// Makes a queue known to the others of its group or topic.
+    /// Makes a queue known to the others of its group or topic. A KafkaTopic may be declared too.
     pub fn declare(&self, manifest: &Value) -> Result<(), String> {
+        if manifest["kind"] == "KafkaTopic" {
+            self.declared.add_kafka_topic(manifest);
+            return Ok(());
+        }
         self.declared
             .add(Manifest::parse(manifest.clone())?.resource());
         Ok(())
@@ -218,7 +245,8 @@ impl Direct {
         })
     }
 
-    /// Returns the condition `Verified` that the operator would give the queue.
+    /// Returns the condition `Verified` that the operator would give the queue. It is False too if
+    /// the queue would not be Ready.
     pub fn verify(&self, manifest: Value) -> BoxFuture<'_, Result<Condition, String>> {
         self.while_connected(async move { verify::verify(self, Manifest::parse(manifest)?).await })
     }

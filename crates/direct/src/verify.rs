@@ -1,19 +1,18 @@
-//! Gathers the verifier's evidence about a manifest that no operator has seen.
+//! Judges a manifest that no operator has seen, by the operator's rules.
 
 use crate::declared::Manifest;
 use crate::observe::{self, QueueSurvey};
+use crate::setup::SetupCheck;
 use crate::{Direct, MAX_AGE, cannot_read};
-use redrive_api::dlq_query::{DiscoverQuestion, TopicContent};
-use redrive_api::{
-    Condition, ConsumerGroupDLQ, DlqReason, QueueResource, ShareGroupDLQ, conditions,
-};
+use redrive_api::{Condition, ConsumerGroupDLQ, DlqReason, Sasl, ShareGroupDLQ, conditions};
 use redrive_core::backlog::open_ranges;
 use redrive_core::message::Answer;
-use redrive_core::query::discover;
 use redrive_core::queue::readers;
 use redrive_core::time::now;
 use redrive_core::verify::share_group::{self, ShareEvidence};
-use redrive_core::verify::{self, Claims, Counted, Lookups, Statement, Subject, Verdict, Verifier};
+use redrive_core::verify::{
+    self, Claims, Counted, LOGIN_WITHOUT_TLS, Lookups, Statement, Subject, Verdict, Verifier,
+};
 use redrive_kafka::admin::TopicLookup;
 use redrive_kafka::config::TOPIC_NAME;
 use redrive_kafka::share_groups::GroupKind;
@@ -24,16 +23,13 @@ use std::time::Duration;
 const COUNT_TIMEOUT: Duration = Duration::from_secs(20);
 
 pub async fn verify(direct: &Direct, mut manifest: Manifest) -> Result<Condition, String> {
-    let verdict = match &manifest {
-        Manifest::Share(queue) => of_share_group(direct, queue).await?,
-        Manifest::Consumer(queue) => {
-            if let Some(statement) = verify::names_ledger(&queue.spec, &direct.ledger_topic) {
-                Verdict::Contradicted(vec![statement])
-            } else {
-                let queue = queue.clone();
-                let survey = observe::observe(direct, &mut manifest).await?;
-                Box::pin(of_application(direct, &queue, &survey)).await?
-            }
+    let verdict = match (in_manifest(direct, &manifest), &manifest) {
+        (Some(obstacle), _) => Verdict::Contradicted(vec![obstacle]),
+        (None, Manifest::Share(queue)) => Box::pin(of_share_group(direct, queue)).await?,
+        (None, Manifest::Consumer(queue)) => {
+            let queue = queue.clone();
+            let survey = observe::observe(direct, &mut manifest).await?;
+            Box::pin(of_application(direct, &queue, &survey)).await?
         }
     };
     let (status, reason, message) = verdict.condition();
@@ -45,6 +41,30 @@ pub async fn verify(direct: &Direct, mut manifest: Manifest) -> Result<Condition
         last_transition_time: observe::time(now()),
         observed_generation: None,
     })
+}
+
+/// Finds what would keep a queue from being Ready, whatever Kafka shows.
+fn in_manifest(direct: &Direct, manifest: &Manifest) -> Option<Statement> {
+    let kafka = manifest.resource().kafka();
+    // A Strimzi listener or a binding may have TLS although the spec does not say so.
+    let lacks_tls = kafka.bootstrap_servers.is_some() && kafka.tls.is_none();
+    if lacks_tls && kafka.sasl.as_ref().is_some_and(Sasl::needs_tls) {
+        return Some(Statement::new(
+            DlqReason::CredentialsInClearText,
+            LOGIN_WITHOUT_TLS,
+        ));
+    }
+    match manifest {
+        Manifest::Consumer(queue) => verify::names_ledger(&queue.spec, &direct.ledger_topic),
+        Manifest::Share(queue) => {
+            let other = direct.declared.rival(&**queue)?;
+            let message = format!(
+                "ShareGroupDLQ {other} has the same group, and only one can configure it. Remove \
+                 one, or correct its spec.groupId"
+            );
+            Some(Statement::new(DlqReason::ResourceConflict, message))
+        }
+    }
 }
 
 async fn of_share_group(direct: &Direct, queue: &ShareGroupDLQ) -> Result<Verdict, String> {
@@ -61,6 +81,9 @@ async fn of_share_group(direct: &Direct, queue: &ShareGroupDLQ) -> Result<Verdic
             }
         }
     }
+    let sources = observe::committed(direct, &spec.group_id)
+        .await?
+        .unwrap_or_default();
     let evidence = ShareEvidence {
         groups: &(*direct.groups).clone().into_iter().collect(),
         without_dlq: &without_dlq,
@@ -68,58 +91,19 @@ async fn of_share_group(direct: &Direct, queue: &ShareGroupDLQ) -> Result<Verdic
         uncovered: &[],
         topic_users: &[],
         namesake_readers: &[],
-        sources: Some(
-            &observe::committed(direct, &spec.group_id)
-                .await?
-                .unwrap_or_default(),
-        ),
+        sources: Some(&sources),
         age: 0,
     };
     let verdict = share_group::judge(spec, &evidence);
     if matches!(verdict, Verdict::Contradicted(_)) {
         return Ok(verdict);
     }
-    Ok(of_share_topic(direct, queue).await?.unwrap_or(verdict))
-}
-
-/// The operator reports on the topic when it sets it up, which is too late for a pull request.
-async fn of_share_topic(direct: &Direct, queue: &ShareGroupDLQ) -> Result<Option<Verdict>, String> {
-    let (Some(topic), true) = (queue.declared_topic(), direct.has_offsets_topic) else {
-        return Ok(None);
-    };
-    let question = DiscoverQuestion {
-        group_id: Some(queue.spec.group_id.clone()),
-        ..DiscoverQuestion::default()
-    };
-    let (admin, settings, topics) = (&direct.admin, &direct.settings, &direct.services.topics);
-    // The prefix stays empty if this user may not read the brokers' configs.
-    let page = discover::page(admin, settings, topics, "", &question).await;
-    let (answer, _) = page.map_err(cannot_read)?;
-
-    let prefix = &answer.topic_name_prefix;
-    if !topic.starts_with(prefix) {
-        return Ok(Some(Verdict::Contradicted(vec![Statement {
-            reason: DlqReason::PrefixMismatch,
-            message: format!(
-                "brokers write dead letters only to topics that start with {prefix:?}. Correct \
-                 spec.topic.name"
-            ),
-        }])));
-    }
-    let current = answer.groups.first().and_then(|group| {
-        let mut topics = group.topics.iter();
-        let found = topics.find(|it| it.content == TopicContent::BrokerDeadLetters);
-        group.configured_topic.as_ref().or(found.map(|it| &it.name))
-    });
-    Ok(current.filter(|it| *it != topic).map(|current| {
-        Verdict::Unknown(Statement {
-            reason: DlqReason::AwaitingEvidence,
-            message: format!(
-                "the group's dead letters go to {current} now, and this queue would not count \
-                 them. Unless you mean to move it to {topic}, set spec.topic.name: {current}"
-            ),
-        })
-    }))
+    let mut setup = SetupCheck::new(direct, queue);
+    Ok(match setup.obstacle(&sources).await? {
+        Some(obstacle) => Verdict::Contradicted(vec![obstacle]),
+        None if setup.doubts.is_empty() => verdict,
+        None => Verdict::awaiting(setup.doubts.join(". Also, ")),
+    })
 }
 
 async fn of_application(

@@ -231,6 +231,17 @@ impl Admin {
         requested.keys().map(take).collect()
     }
 
+    /// Validates the changes without applying them, and returns the error that they would cause.
+    pub async fn validate_topic_config(
+        &self,
+        topic: &str,
+        changes: &[ConfigChange],
+    ) -> Result<Option<BrokerError>, AdminError> {
+        let changes = BTreeMap::from([(topic.to_owned(), changes.to_vec())]);
+        let mut results = self.alter_configs(Resource::Topic, &changes, true).await?;
+        Ok(results.remove(topic).and_then(Result::err))
+    }
+
     /// Changes or only validates the configs of topics or groups, and returns a result for each. A
     /// group need not exist. A read immediately afterward may still return the old value.
     pub(super) async fn alter_configs(

@@ -5,8 +5,6 @@
 //! letters. So after a topic is changed it is observed again, and the group is configured on a
 //! later pass.
 
-mod config_validation;
-mod config_values;
 mod cycle;
 mod defaults;
 pub mod deletion;
@@ -33,9 +31,9 @@ pub use crate::controllers::queue::common::plan::StatusUpdate;
 pub use crate::controllers::queue::common::plan::checks::{
     Check, Checks, Health, Warning, is_pending,
 };
-pub use config_values::format_changes;
-pub use defaults::declared_topic;
 pub use group::{changes_to_validate, group_keys};
+pub use redrive_core::verify::setup::config_values::format_changes;
+pub use redrive_core::verify::setup::declared_topic;
 pub use reverts::Restores;
 pub use topic::topic_keys;
 
@@ -55,7 +53,7 @@ use crate::controllers::queue::common::plan::{backlog, replayable, schemas, sour
 use crate::controllers::queue::common::replay_topic;
 use crate::kafka::admin::{ConfigChange, NewTopic, TopicLookup};
 use crate::kafka::{TopicId, parse_topic_id, topic_id_text};
-use redrive_core::queue::loss::{LossCause, MIN_SHARE_VERSION};
+use redrive_core::verify::setup::{config_values, kafka_too_old};
 
 /// One idempotent change to Kafka or to a KafkaTopic.
 #[derive(Clone, Debug, PartialEq)]
@@ -183,7 +181,9 @@ pub fn plan(object: &ShareGroupDLQ, observed: &ShareQueueObservation) -> Plan {
         KafkaObservation::Failed(error) => {
             no_changes(object, Check::kafka_error(error), Requeue::BackOff)
         }
-        KafkaObservation::NoShareGroups => no_changes(object, kafka_too_old(), Requeue::Resync),
+        KafkaObservation::NoShareGroups => {
+            no_changes(object, kafka_too_old().into(), Requeue::Resync)
+        }
         KafkaObservation::Reached(kafka) => plan_with_state(object, observed, kafka),
     };
     plan.checks.schemas = schemas::check(object, &observed.schemas);
@@ -468,20 +468,16 @@ fn awaits_external(object: &ShareGroupDLQ, topic: &Check, actions: &[KafkaAction
 
 fn supported(object: &ShareGroupDLQ, kafka: &KafkaState) -> Check {
     let level = kafka.cluster.share_version;
-    match losses::with_cause(LossCause::ShareVersionTooLow, object, kafka) {
-        Some(_) if kafka.cluster.max_share_version < MIN_SHARE_VERSION => kafka_too_old(),
-        Some(loss) => Check::stalled(Reason::ShareVersionTooLow, loss.to_string()),
+    match kafka
+        .setup(object)
+        .unsupported(kafka.cluster.max_share_version)
+    {
+        Some(obstacle) => obstacle.into(),
         None => Check::passed(
             Reason::Supported,
             format!("share.version is {level} and all brokers are reachable"),
         ),
     }
-}
-
-fn kafka_too_old() -> Check {
-    let message = "a ShareGroupDLQ needs Kafka 4.4 or newer on every broker. Upgrade Kafka, or \
-                   use a ConsumerGroupDLQ if the application writes its own dead letters";
-    Check::stalled(Reason::ShareVersionTooLow, message)
 }
 
 fn hold(object: &ShareGroupDLQ, observed: &ShareQueueObservation) -> Option<Hold> {

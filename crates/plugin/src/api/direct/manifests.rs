@@ -27,12 +27,18 @@ pub async fn check_manifests(
                 .map_err(in_file)?,
         );
     }
+    let topics: Vec<_> = queues
+        .extract_if(.., |object| is_kafka_topic(object))
+        .collect();
     if queues.is_empty() {
         let message = "the input has no ShareGroupDLQ or ConsumerGroupDLQ";
         return Ok(vec![CheckVerdict::Unknown.of("manifests", message)]);
     }
 
     let reader = connect(flags).await.map_err(failure)?;
+    for topic in &topics {
+        reader.declare(topic).map_err(failure)?;
+    }
     let crds = json!(redrive_api::crds());
     let accept = |queue: Value| {
         let accepted = validate(&queue, &crds).and_then(|()| reader.declare(&queue));
@@ -101,7 +107,7 @@ fn read(file: &Path) -> Result<String, String> {
     Ok(text)
 }
 
-/// The errors have no snippet, because another document may be a Secret.
+/// Also returns the KafkaTopics. The errors have no snippet, because another document may be a Secret.
 fn queues_in(text: &str) -> Result<Vec<Value>, String> {
     let options = serde_saphyr::options! {
         with_snippet: false,
@@ -123,7 +129,13 @@ fn queues_in(text: &str) -> Result<Vec<Value>, String> {
             (_, document) => vec![document],
         }
     });
-    Ok(objects.filter(is_meant_as_queue).collect())
+    Ok(objects
+        .filter(|object| is_meant_as_queue(object) || is_kafka_topic(object))
+        .collect())
+}
+
+fn is_kafka_topic(object: &Value) -> bool {
+    object["kind"] == "KafkaTopic"
 }
 
 /// A slip in the kind or the API version must not make the check skip a queue.

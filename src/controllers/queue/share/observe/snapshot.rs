@@ -2,6 +2,7 @@
 
 use super::cluster::ClusterInfo;
 use super::related_objects::Relation;
+use crate::api::ShareGroupDLQ;
 use crate::connect::ConnectError;
 use crate::connect::strimzi::client::{KafkaTopicError, KafkaTopicLookup};
 use crate::connect::strimzi::kafka_topic::KafkaTopic;
@@ -12,7 +13,9 @@ use crate::controllers::queue::share::plan::Restores;
 use crate::kafka::TopicId;
 use crate::kafka::admin::{AdminError, BrokerError, Configs, TopicLookup};
 use redrive_core::payload::schemas::SchemaHealth;
+use redrive_core::queue::loss::LossInputs;
 use redrive_core::queue::replayable::Prerequisites;
+use redrive_core::verify::setup::Setup;
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
@@ -121,6 +124,20 @@ impl KafkaState {
             prerequisites: self.prerequisites.as_deref(),
             backlog: self.backlog.as_ref(),
         }
+    }
+
+    pub fn setup<'a>(&'a self, object: &'a ShareGroupDLQ) -> Setup<'a> {
+        let kafka = LossInputs {
+            share_version: self.cluster.share_version,
+            brokers: &self.cluster.brokers,
+            acls: &self.cluster.inventory.broker_acls,
+            group: &object.spec.group_id,
+            sources: &self.sources,
+            topic_name: &self.topic_name,
+            topic: &self.topic,
+            configs: self.readable_topic_configs(),
+        };
+        Setup { object, kafka }
     }
 
     pub fn readable_topic_configs(&self) -> Option<&Configs> {

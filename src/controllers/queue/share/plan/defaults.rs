@@ -1,28 +1,14 @@
 //! What a dead-letter topic gets when Redrive creates it. The spec always wins, and nothing here is
 //! enforced afterward.
 
-use super::topic::{desired_configs, origin};
+use super::topic::origin;
 use super::{Reason, limits};
 use crate::api::{CreatePolicy, ShareGroupDLQ, TopicOrigin, conditions};
 use crate::controllers::queue::share::observe::snapshot::{KafkaState, ShareQueueObservation};
 use crate::kafka::admin::{NewTopic, more_replicas};
 use crate::kafka::config;
+use redrive_core::verify::setup::declared_topic;
 use std::collections::BTreeMap;
-
-/// Returns the topic with only what the spec asks for.
-pub fn declared_topic(object: &ShareGroupDLQ, name: &str) -> NewTopic {
-    let spec = &object.spec.topic;
-    NewTopic {
-        name: name.into(),
-        partitions: spec.partitions,
-        replication_factor: spec
-            .replication_factor
-            .and_then(|factor| i16::try_from(factor).ok()),
-        configs: desired_configs(object)
-            .map(|(name, value)| (name.into(), value.into()))
-            .collect(),
-    }
-}
 
 /// Returns the declared topic with the defaults.
 pub fn new_topic(object: &ShareGroupDLQ, kafka: &KafkaState) -> NewTopic {

@@ -5,6 +5,7 @@ use crate::connect::strimzi::client::KafkaTopicError;
 use crate::controllers::queue::common::plan::checks::reason_for;
 use crate::controllers::queue::share::apply::error::ApplyError;
 use crate::kafka::admin::AdminError;
+use redrive_core::verify::setup::config_validation::rejected_topic;
 
 /// Kafka's error code for an illegal topic name, or one that differs from another only in `.` and
 /// `_`.
@@ -62,12 +63,9 @@ impl Checks {
                      spec.topic.name"
                 ),
             ),
-            _ if reason == Reason::InvalidConfig && action.concerns_topic() => Check::stalled(
-                reason,
-                format!(
-                    "{error}. Correct or remove that setting in spec.topic, such as in spec.topic.config"
-                ),
-            ),
+            _ if reason == Reason::InvalidConfig && action.concerns_topic() => {
+                rejected_topic(error).into()
+            }
             _ => Check::stalled(reason, error.to_string()),
         };
         if action.concerns_topic() {

@@ -2,12 +2,13 @@
 
 use super::config_values::{self, changes, format_changes};
 use super::topic::was_in_sync;
-use super::{Check, Hold, KafkaAction, Reason, config_validation, defaults};
+use super::{Check, Hold, KafkaAction, Reason, defaults};
 use crate::api::{Condition, ShareGroupDLQ, conditions};
 use crate::controllers::queue::share::observe::snapshot::{KafkaState, ShareQueueObservation};
 use crate::kafka::admin::{BrokerError, ConfigChange, Configs};
 use crate::kafka::config;
 use crate::kafka::share_groups::GroupKind;
+use redrive_core::verify::setup::config_validation;
 use redrive_core::verify::share_group;
 use std::collections::BTreeSet;
 
@@ -26,11 +27,7 @@ pub fn plan(
         .get(group)
         .filter(|kind| **kind != GroupKind::Share)
     {
-        let other_kind = share_group::other_kind(group, kind);
-        return (
-            Check::stalled(other_kind.reason, other_kind.message),
-            vec![],
-        );
+        return (share_group::other_kind(group, kind).into(), vec![]);
     }
     let configs = match &kafka.group_configs {
         Ok(configs) => configs,
@@ -39,7 +36,7 @@ pub fn plan(
     if let Some(invalid) =
         config_validation::check_syntax("spec.groupConfig", &object.spec.group_config)
     {
-        return (invalid, vec![]);
+        return (invalid.into(), vec![]);
     }
     if let Some(broker_error) = &kafka.group_config_error {
         return (rejected(group, broker_error), vec![]);
@@ -181,11 +178,7 @@ fn rejected(group: &str, broker_error: &BrokerError) -> Check {
         );
         return Check::stalled(Reason::NotAuthorized, message);
     }
-    let message = format!(
-        "Kafka rejected spec.groupConfig for group {group}: {broker_error}. Correct or remove \
-         that config"
-    );
-    Check::stalled(Reason::InvalidConfig, message)
+    config_validation::rejected_group_config(group, broker_error).into()
 }
 
 fn unreadable(group: &str, broker_error: &BrokerError) -> Check {

@@ -1,73 +1,11 @@
-//! Applies the rules of [`redrive_core::queue::loss`] to a ShareGroupDLQ.
+//! Says that failures are lost while a queue waits for a user.
 
 use super::{Check, Reason, Warning};
 use crate::api::ShareGroupDLQ;
 use crate::controllers::queue::share::observe::snapshot::KafkaState;
-use crate::kafka::admin::ConfigChange;
 use crate::kafka::config;
 use crate::kafka::share_groups::GroupKind;
-use redrive_core::queue::loss::{self, Loss, LossCause, LossInputs};
-
-/// Returns the loss with this cause, given the topic's current configs.
-pub fn with_cause(cause: LossCause, object: &ShareGroupDLQ, kafka: &KafkaState) -> Option<Loss> {
-    after_changes(&[], object, kafka)
-        .into_iter()
-        .find(|loss| loss.cause == cause)
-}
-
-/// Returns the losses that would remain after applying `changes` to the topic and pointing the
-/// group at it.
-pub fn after_changes(
-    changes: &[ConfigChange],
-    object: &ShareGroupDLQ,
-    kafka: &KafkaState,
-) -> Vec<Loss> {
-    let configs = kafka
-        .topic_configs
-        .clone()
-        .and_then(Result::ok)
-        .unwrap_or_default()
-        .with_changes(changes);
-    loss::losses(&LossInputs {
-        share_version: kafka.cluster.share_version,
-        brokers: &kafka.cluster.brokers,
-        acls: &kafka.cluster.inventory.broker_acls,
-        group: &object.spec.group_id,
-        sources: &kafka.sources,
-        topic_name: &kafka.topic_name,
-        topic: &kafka.topic,
-        configs: Some(&configs),
-    })
-}
-
-/// If the spec can fix the loss, returns the name of the config and the failed check.
-pub fn fixable_in_spec(loss: &Loss) -> Option<(&'static str, Check)> {
-    let (name, reason) = match loss.cause {
-        LossCause::Compacted => (config::CLEANUP, Reason::CompactedTopic),
-        LossCause::SizeLimitTooSmall => (config::MAX_MESSAGE, Reason::MessageSizeTooSmall),
-        _ => return None,
-    };
-    let alternative = "Alternatively, set it in spec.topic.config, with spec.topic.adopt true if \
-                       Redrive did not create the topic";
-    Some((
-        name,
-        Check::stalled(reason, format!("{loss}\n{alternative}")),
-    ))
-}
-
-/// Checks for losses on a topic that matches the spec. Losses inferred from ACLs are uncertain, so
-/// they are only warnings.
-pub fn remaining(object: &ShareGroupDLQ, kafka: &KafkaState) -> Option<Check> {
-    after_changes(&[], object, kafka)
-        .iter()
-        .find_map(|loss| match loss.cause {
-            LossCause::BelowMinInSync | LossCause::NoLeader => Some(Check::progressing(
-                Reason::UnderReplicated,
-                loss.to_string(),
-            )),
-            _ => fixable_in_spec(loss).map(|(_, check)| check),
-        })
-}
+use redrive_core::queue::loss::{Loss, LossCause};
 
 /// A check that waits for a user keeps a new group from getting its dead-letter topic, which matters
 /// more than its own cause.
@@ -102,7 +40,7 @@ pub fn while_suspended(object: &ShareGroupDLQ, kafka: &KafkaState) -> Option<War
         let is_repairable = |loss: &Loss| {
             [TopicMissing, NotDlqEnabled, Compacted, SizeLimitTooSmall].contains(&loss.cause)
         };
-        let losses = after_changes(&[], object, kafka);
+        let losses = kafka.setup(object).losses_after(&[]);
         losses.into_iter().find(is_repairable)?.description
     };
     Some(Warning {

@@ -10,11 +10,10 @@ pub use other_managers::unless_managed;
 
 use super::config_values::{changes, format_changes};
 use super::topic::{
-    check_creation_allowed, controlled_by_other, controlling_object, desired_configs, enables_dlq,
-    in_sync, may_change, not_adopted, partitions, replication_factor_of, stale_configs,
-    topic_missing, unreadable, unsupported_change, was_in_sync,
+    controlling_object, in_sync, may_change, replication_factor_of, stale_configs, unreadable,
+    was_in_sync,
 };
-use super::{Check, KafkaAction, Reason, defaults, losses};
+use super::{Check, KafkaAction, Reason, defaults};
 use crate::api::{CreatePolicy, ShareGroupDLQ, StrimziCluster, conditions};
 use crate::connect::strimzi::client::{KafkaTopicError, KafkaTopicLookup};
 use crate::connect::strimzi::kafka_topic::{DesiredKafkaTopic, KafkaTopic, belongs_to, name_for};
@@ -22,6 +21,10 @@ use crate::controllers::queue::share::observe::snapshot::{KafkaState, ShareQueue
 use crate::kafka::admin::{ConfigChange, ConfigEntry, ConfigSource, Configs, Topic, TopicLookup};
 use crate::kafka::config;
 use kube::ResourceExt;
+use redrive_core::verify::setup::existing_topic::{
+    controlled_by_other, enables_dlq, fixable_in_spec, not_adopted, partitions, unsupported_change,
+};
+use redrive_core::verify::setup::{desired_configs, topic_missing};
 use std::collections::BTreeMap;
 
 struct Planner<'a> {
@@ -116,11 +119,9 @@ impl Planner<'_> {
         let never_create = self.object.spec.topic.create == CreatePolicy::Never;
         let topic = match &self.kafka.topic {
             TopicLookup::Found(topic) => topic,
-            _ if never_create => return (topic_missing(name), vec![]),
             _ => {
-                if let Some(blocker) =
-                    check_creation_allowed(self.object, self.kafka).or_else(|| self.check_search())
-                {
+                let obstacle = self.kafka.setup(self.object).uncreatable();
+                if let Some(blocker) = obstacle.map(Check::from).or_else(|| self.check_search()) {
                     return (blocker, vec![]);
                 }
                 return self.write(Reason::Creating, self.new_kafka_topic(None, String::new()));
@@ -144,8 +145,11 @@ impl Planner<'_> {
             return (creation_disabled(name), vec![]);
         }
         if !may_change(self.object, self.observed, self.kafka, topic) {
-            let blocker = not_adopted(self.observed, name, &differing, growth);
-            return (blocker.unwrap_or_else(|| creation_disabled(name)), vec![]);
+            let blocker = not_adopted(controlling_object(self.observed), name, &differing, growth);
+            return (
+                blocker.map_or_else(|| creation_disabled(name), Check::from),
+                vec![],
+            );
         }
         self.write(
             Reason::Changing,
@@ -221,7 +225,7 @@ impl Planner<'_> {
 
     fn in_sync(&self, topic: Option<&Topic>) -> Check {
         topic.map_or_else(
-            || topic_missing(&self.kafka.topic_name),
+            || topic_missing(&self.kafka.topic_name).into(),
             |topic| in_sync(self.object, self.observed, self.kafka, topic),
         )
     }
@@ -235,16 +239,17 @@ impl Planner<'_> {
         let differing = changes(configs, desired_configs(self.object));
         // Ignore configs that the KafkaTopic sets, because the Topic Operator is about to apply
         // them.
-        let losses = losses::after_changes(&differing, self.object, self.kafka);
+        let losses = self.kafka.setup(self.object).losses_after(&differing);
         if let Some((_, unusable)) = losses
             .iter()
-            .filter_map(losses::fixable_in_spec)
+            .filter_map(fixable_in_spec)
             .find(|(name, _)| !self.declares(name))
         {
-            return Err(unusable);
+            return Err(unusable.into());
         }
-        unsupported_change(self.object, topic).map_or(Ok(configs), |blocker| {
-            Err(prioritize_dlq_enable(blocker, &differing))
+        let replicas = replication_factor_of(self.object, topic);
+        unsupported_change(self.object, topic, replicas).map_or(Ok(configs), |blocker| {
+            Err(prioritize_dlq_enable(blocker.into(), &differing))
         })
     }
 
@@ -427,7 +432,7 @@ impl Planner<'_> {
     /// Explains why a KafkaTopic that differs from the spec may not be changed.
     fn not_adopted(&self, existing: &KafkaTopic, desired: &DesiredKafkaTopic) -> Check {
         if let Some(owner) = controlling_object(self.observed) {
-            return controlled_by_other(owner, &existing.topic, &desired.changes);
+            return controlled_by_other(owner, &existing.topic, &desired.changes).into();
         }
         let needs_dlq_enable = self
             .missing_configs(existing)

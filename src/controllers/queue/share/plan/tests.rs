@@ -5,6 +5,7 @@ mod common_status;
 mod new_topics;
 mod states;
 mod strimzi_topic;
+mod topic_configs;
 mod warnings;
 
 use self::states::ROWS;

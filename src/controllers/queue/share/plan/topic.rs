@@ -1,64 +1,23 @@
 //! Checks whether the dead-letter topic accepts dead letters and matches the spec, and plans the
 //! changes.
 
-use super::config_values::{self, changes, format_changes};
-use super::{
-    Check, Hold, KafkaAction, Reason, StatusUpdate, defaults, losses, reverts, topic_name,
-};
-use crate::api::{CreatePolicy, Provisioner, ShareGroupDLQ, TopicOrigin, TopicStatus, conditions};
+use super::config_values::{self, format_changes};
+use super::{Check, Hold, KafkaAction, Reason, StatusUpdate, defaults, reverts};
+use crate::api::{Provisioner, ShareGroupDLQ, TopicOrigin, TopicStatus, conditions};
 use crate::connect::strimzi::client::KafkaTopicLookup;
 use crate::controllers::queue::common::observe::snapshot::Ownership;
 use crate::controllers::queue::share::observe::related_objects::Relation;
 use crate::controllers::queue::share::observe::snapshot::{KafkaState, ShareQueueObservation};
-use crate::kafka::admin::{ConfigChange, ConfigNames, Topic, TopicLookup, shell_quote};
+use crate::kafka::admin::{ConfigNames, Topic, TopicLookup};
 use crate::kafka::{config, parse_topic_id, topic_id_text};
-use redrive_core::queue::loss::{LossCause, auto_create_disabled, create_command};
+use redrive_core::verify::setup::desired_configs;
+use redrive_core::verify::setup::existing_topic::{
+    self, ExistingTopic, partitions, remaining_loss,
+};
 use std::collections::BTreeSet;
 
 /// The only configs that a broker sets when it auto-creates a dead-letter topic.
 const SET_BY_BROKERS: [&str; 2] = [config::DLQ_ENABLED, "message.timestamp.type"];
-
-/// Brokers drop dead letters for a topic that lacks their prefix. If they have none, the operator's
-/// prefix applies.
-pub fn check_prefix(
-    object: &ShareGroupDLQ,
-    observed: &ShareQueueObservation,
-    kafka: &KafkaState,
-) -> Option<Check> {
-    let name = &kafka.topic_name;
-    let prefix = topic_name::prefix(object, &kafka.cluster.brokers, &observed.required_prefix);
-    let remedy = "replace this ShareGroupDLQ with one that has another spec.topic.name";
-    let message = match losses::with_cause(LossCause::PrefixMismatch, object, kafka) {
-        Some(loss) => format!(
-            "{loss}: {remedy}. If the brokers' prefix was changed by mistake, restore it instead"
-        ),
-        None if name.starts_with(prefix) => return None,
-        None => format!(
-            "topic name {name} does not begin with {prefix:?}, the operator's --required-prefix, \
-             so Redrive will not manage it. Use a name such as {prefix}{name}: {remedy}"
-        ),
-    };
-    Some(Check::stalled(Reason::PrefixMismatch, message))
-}
-
-/// A group that reads its own dead-letter topic would produce dead letters forever.
-pub fn check_not_a_source(object: &ShareGroupDLQ, kafka: &KafkaState) -> Option<Check> {
-    let name = &kafka.topic_name;
-    let group = shell_quote(&object.spec.group_id);
-    // While ACLs hide the group's source topics, the previous result is kept.
-    let condition = conditions::find(object.conditions(), conditions::TOPIC_READY);
-    let was_source =
-        condition.is_some_and(|condition| condition.reason == Reason::SameAsSource.to_string());
-    (kafka.sources.contains(name) || (was_source && kafka.hidden_sources.is_some())).then(|| {
-        let message = format!(
-            "group {group} reads its own dead-letter topic {name}, so failing messages would loop \
-             forever. Delete this ShareGroupDLQ and create one with another spec.topic.name, or \
-             stop the group from reading {name} and delete its offsets: kafka-share-groups.sh \
-             --bootstrap-server ... --delete-offsets --group {group} --topic {name}"
-        );
-        Check::stalled(Reason::SameAsSource, message)
-    })
-}
 
 pub fn unreadable(name: &str) -> Check {
     let message = format!(
@@ -68,26 +27,14 @@ pub fn unreadable(name: &str) -> Check {
     Check::stalled(Reason::NotAuthorized, message)
 }
 
-pub fn invalid_name(name: &str) -> Check {
-    let message = format!(
-        "{name:?} is not a valid topic name: use at most 249 letters, digits, '.', '_' and '-'. \
-         The name is derived from spec.groupId, so check that this exactly matches the consumers' \
-         group.id. Set spec.topic.name only if it does"
-    );
-    Check::stalled(Reason::InvalidTopicName, message)
-}
-
 pub fn plan_missing(
     object: &ShareGroupDLQ,
     observed: &ShareQueueObservation,
     kafka: &KafkaState,
 ) -> (Check, Vec<KafkaAction>) {
     let name = &kafka.topic_name;
-    if object.spec.topic.create == CreatePolicy::Never {
-        return (topic_missing(name), vec![]);
-    }
-    if let Some(blocker) = check_creation_allowed(object, kafka) {
-        return (blocker, vec![]);
+    if let Some(obstacle) = kafka.setup(object).uncreatable() {
+        return (obstacle.into(), vec![]);
     }
     let check = Check::progressing(Reason::Creating, format!("topic {name} is being created"));
     let create = KafkaAction::CreateTopic(defaults::new_topic(object, kafka));
@@ -99,35 +46,6 @@ pub fn plan_missing(
             vec![create]
         },
     )
-}
-
-/// Fails if `spec.topic.create` is `FollowBroker` and a broker does not auto-create dead-letter
-/// topics.
-pub fn check_creation_allowed(object: &ShareGroupDLQ, kafka: &KafkaState) -> Option<Check> {
-    let problem = auto_create_disabled(&kafka.cluster.brokers)?;
-    if object.spec.topic.create != CreatePolicy::FollowBroker {
-        return None;
-    }
-    let message = format!(
-        "topic {} does not exist and {problem}. Set spec.topic.create to Always, or create it: {}",
-        kafka.topic_name,
-        create_command(&kafka.topic_name)
-    );
-    Some(Check::stalled(Reason::CreationNotAllowed, message))
-}
-
-pub fn topic_missing(name: &str) -> Check {
-    let message = format!(
-        "topic {name} does not exist. Create it: {}",
-        create_command(name)
-    );
-    Check::progressing(Reason::TopicMissing, message)
-}
-
-/// Returns the configs that the topic must have: those in the spec, plus the one that enables it
-/// for dead letters.
-pub fn desired_configs(object: &ShareGroupDLQ) -> impl Iterator<Item = (&str, &str)> {
-    config_values::valid_entries(&object.spec.topic.config).chain([(config::DLQ_ENABLED, "true")])
 }
 
 /// Returns the names of the topic configs to read: those in the spec and those that can cause dead
@@ -215,48 +133,34 @@ pub fn plan_existing(
     let Some(Ok(configs)) = &kafka.topic_configs else {
         return (unreadable(&topic.name), vec![]);
     };
-    let mut diff = changes(configs, desired_configs(object));
-    let mut growth = object
-        .spec
-        .topic
-        .partitions
-        .filter(|count| *count > partitions(topic));
-    // The blocker is reported only after all possible changes are made, and ranks below anything
-    // that loses dead letters.
-    let mut blocker = unsupported_change(object, topic);
-    if may_change(object, observed, kafka, topic) {
-        diff.extend(stale_configs(object, kafka).map(ConfigChange::delete));
-    } else {
-        blocker = not_adopted(observed, &topic.name, &diff, growth).or(blocker);
-        // Any object that shares the topic may enable it for dead letters, because the one with
-        // priority may be unable to act.
-        diff.retain(|change| {
-            enables_dlq(change) && is_owned_or_adopted(object, observed, kafka, topic)
-        });
-        growth = None;
-    }
-    if let Some((_, unusable)) = losses::after_changes(&diff, object, kafka)
-        .iter()
-        .find_map(losses::fixable_in_spec)
-    {
-        return (unusable, vec![]);
-    }
+    let existing = ExistingTopic {
+        topic,
+        configs,
+        replicas: replication_factor_of(object, topic),
+        is_managed: is_owned_or_adopted(object, observed, kafka, topic),
+        controlled_by: controlling_object(observed),
+        stale_configs: stale_configs(object, kafka).collect(),
+    };
+    let changes = existing_topic::compare(&kafka.setup(object), &existing);
     let mut actions = vec![];
-    actions.extend(growth.map(|count| KafkaAction::GrowPartitions {
+    actions.extend(changes.partitions.map(|count| KafkaAction::GrowPartitions {
         topic: topic.name.clone(),
         count,
     }));
-    if !diff.is_empty() {
+    if !changes.configs.is_empty() {
         let drift = was_in_sync(object, observed, conditions::TOPIC_READY);
         actions.push(KafkaAction::AlterTopic {
             topic: topic.name.clone(),
-            changes: diff,
+            changes: changes.configs,
             drift,
         });
     }
+    // An obstacle is reported only after all possible changes are made.
     if actions.is_empty() {
         return (
-            blocker.unwrap_or_else(|| in_sync(object, observed, kafka, topic)),
+            changes
+                .obstacle
+                .map_or_else(|| in_sync(object, observed, kafka, topic), Check::from),
             vec![],
         );
     }
@@ -272,33 +176,6 @@ pub fn plan_existing(
             actions
         },
     )
-}
-
-/// Reports differences that Redrive cannot fix by changing the topic.
-pub fn unsupported_change(object: &ShareGroupDLQ, topic: &Topic) -> Option<Check> {
-    let spec = &object.spec.topic;
-    let name = &topic.name;
-    let current = partitions(topic);
-    let replicas = replication_factor_of(object, topic);
-    if let Some(desired) = spec.partitions.filter(|desired| *desired < current) {
-        let message = format!(
-            "topic {name} has {current} partitions, and Kafka cannot reduce a topic's partition \
-             count. Set spec.topic.partitions to {current} or more, not {desired}"
-        );
-        return Some(Check::stalled(
-            Reason::PartitionDecreaseNotSupported,
-            message,
-        ));
-    }
-    let desired = spec
-        .replication_factor
-        .filter(|desired| *desired != replicas)?;
-    let message = format!(
-        "topic {name} has replication factor {replicas}, not {desired}, and Redrive does not \
-         reassign replicas. Set spec.topic.replicationFactor to {replicas}, or reassign: \
-         kafka-reassign-partitions.sh --bootstrap-server ..."
-    );
-    Some(Check::stalled(Reason::ReplicationFactorDiffers, message))
 }
 
 /// A pre-existing topic may be changed only if the spec adopts it, and never while another object
@@ -321,10 +198,6 @@ fn is_owned_or_adopted(
     object.spec.topic.adopt || origin(object, observed, kafka, topic) == TopicOrigin::Created
 }
 
-pub fn enables_dlq(change: &ConfigChange) -> bool {
-    change.name == config::DLQ_ENABLED
-}
-
 /// Returns the other object that controls the shared topic's configuration.
 pub fn controlling_object(observed: &ShareQueueObservation) -> Option<&str> {
     observed
@@ -340,54 +213,6 @@ pub fn controlling_object(observed: &ShareQueueObservation) -> Option<&str> {
         })
 }
 
-pub fn controlled_by_other(owner: &str, name: &str, needed: &str) -> Check {
-    let message = format!(
-        "topic {name} is shared with ShareGroupDLQ {owner}, which claimed it first and controls \
-         its configuration. This spec needs these changes: {needed}. Set them in that \
-         ShareGroupDLQ, remove them from spec.topic here, or create a ShareGroupDLQ with its own \
-         topic"
-    );
-    Check::stalled(Reason::AdoptionNotAllowed, message)
-}
-
-pub fn not_adopted(
-    observed: &ShareQueueObservation,
-    name: &str,
-    diff: &[ConfigChange],
-    growth: Option<i32>,
-) -> Option<Check> {
-    let mut needed = vec![];
-    if let Some(count) = growth {
-        needed.push(format!("{count} partitions"));
-    }
-    if !diff.is_empty() {
-        needed.push(format_changes(diff));
-    }
-    if needed.is_empty() {
-        return None;
-    }
-
-    let needed = needed.join(", ");
-    if let Some(owner) = controlling_object(observed) {
-        return Some(controlled_by_other(owner, name, &needed));
-    }
-    if diff.iter().any(enables_dlq) {
-        let message = format!(
-            "topic {name} does not accept dead letters: {dlq_enable} is not true. If a Strimzi \
-             KafkaTopic manages the topic, set it in that KafkaTopic's spec.config. Otherwise, \
-             set spec.topic.adopt to true, or run kafka-configs.sh --bootstrap-server ... --alter \
-             --topic {name} --add-config {dlq_enable}=true",
-            dlq_enable = config::DLQ_ENABLED
-        );
-        return Some(Check::stalled(Reason::NotEnabledForGroups, message));
-    }
-    let message = format!(
-        "topic {name} was not created by Redrive and needs these changes: {needed}. Set \
-         spec.topic.adopt to true, or remove those settings from spec.topic"
-    );
-    Some(Check::stalled(Reason::AdoptionNotAllowed, message))
-}
-
 /// Checks a topic that matches the spec. It can still lose dead letters, for example while brokers
 /// are down.
 pub fn in_sync(
@@ -396,8 +221,8 @@ pub fn in_sync(
     kafka: &KafkaState,
     topic: &Topic,
 ) -> Check {
-    if let Some(loss) = losses::remaining(object, kafka) {
-        return loss;
+    if let Some(loss) = remaining_loss(&kafka.setup(object).losses_after(&[])) {
+        return loss.into();
     }
     match origin(object, observed, kafka, topic) {
         TopicOrigin::Created => Check::passed(
@@ -599,10 +424,6 @@ pub fn was_in_sync(object: &ShareGroupDLQ, observed: &ShareQueueObservation, typ
         "Unknown" => in_sync_before.group,
         _ => reverts::reported(object, type_).is_some(),
     }
-}
-
-pub fn partitions(topic: &Topic) -> i32 {
-    i32::try_from(topic.partitions.len()).unwrap_or(i32::MAX)
 }
 
 /// Returns the lowest replica count of any partition. During a reassignment, partitions list both

@@ -134,7 +134,7 @@ fn sources_hidden(object: &ShareGroupDLQ, kafka: &KafkaState) -> Option<Warning>
 }
 
 fn brokers_denied(object: &ShareGroupDLQ, kafka: &KafkaState) -> Option<Warning> {
-    let loss = losses::with_cause(LossCause::WriteDenied, object, kafka)?;
+    let loss = kafka.setup(object).loss(LossCause::WriteDenied)?;
     Some(Warning {
         reason: Reason::BrokersNotAuthorized,
         message: loss.to_string(),

@@ -3,8 +3,9 @@
 
 use crate::connect::strimzi::kafka_topic::{DesiredKafkaTopic, KafkaTopic};
 use crate::controllers::queue::share::observe::snapshot::KafkaState;
-use crate::controllers::queue::share::plan::topic::{deviation, enables_dlq};
+use crate::controllers::queue::share::plan::topic::deviation;
 use crate::controllers::queue::share::plan::{Check, KafkaAction, Reason, format_changes};
+use redrive_core::verify::setup::existing_topic::enables_dlq;
 
 /// Drops direct changes to a topic that the Topic Operator manages, because it would revert them.
 pub fn unless_managed(
