@@ -638,6 +638,8 @@ async fn brokers_without_write_acl_are_reported() {
     };
     until("all records to be settled", offsets, is_settled).await;
     assert_eq!(scenario.dead_letters().await, []);
+    let gaps = || scenario.events("DeadLettersLost");
+    until("the gap", gaps, |notes| !notes.is_empty()).await;
 
     scenario
         .clients
@@ -646,7 +648,8 @@ async fn brokers_without_write_acl_are_reported() {
             acl("TOPIC", &scenario.dead_letter_topic(), "WRITE"),
         )
         .await;
-    until_reason(&scenario, conditions::DEGRADED, "NoWarnings").await;
+    let warning = until_reason(&scenario, conditions::DEGRADED, "DeadLettersMissing").await;
+    assert!(warning.contains("the brokers would not write"), "{warning}");
     scenario.clients.produce(name, 4, 2).await;
     until(
         "the dead letters",

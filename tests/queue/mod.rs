@@ -8,6 +8,7 @@ mod bulk;
 mod defaults;
 mod deletion;
 mod drift;
+mod gaps;
 mod invalid_specs;
 mod kafka_topic;
 mod leader_election;

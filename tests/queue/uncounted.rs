@@ -30,7 +30,7 @@ async fn handled_queue(name: &str, kind: QueueKind) -> Queue {
 }
 
 /// Checks the plugin, the dashboard and the metrics. `text` starts with the metric's value.
-async fn assert_reported(queue: &Queue, operator: &Operator, text: &str, metric: &str) {
+pub async fn assert_reported(queue: &Queue, operator: &Operator, text: &str, metric: &str) {
     let name = &queue.scenario.name;
     let user = User::in_namespace(name).await;
     for command in [

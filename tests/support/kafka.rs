@@ -275,6 +275,15 @@ impl Kafka {
         );
     }
 
+    /// Empties the first partition on the stopped first broker, which then returns like a replica
+    /// that never had its records.
+    pub fn truncate_log(&self, topic: &str) {
+        let segment = self.nodes[0]
+            .dir
+            .join(format!("data/{topic}-0/{:020}.log", 0));
+        std::fs::write(segment, []).expect("the segment is emptied");
+    }
+
     /// Restarts any broker that a failed test left stopped.
     pub async fn restart_all(&self) {
         for index in 0..self.nodes.len() {

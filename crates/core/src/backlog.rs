@@ -26,7 +26,7 @@ pub use self::changes::COMPACTION_CHECK_INTERVAL;
 use self::closed_index::ClosedIndex;
 use self::counter::Counter;
 pub use self::deadline::{Deadline, UNLIMITED_RETENTION};
-pub use self::expired::{Deletions, Expired, LastCount, open_offsets, open_ranges};
+pub use self::expired::{Deletions, Expired, LastCount, REPORTED_FOR, open_offsets, open_ranges};
 pub use self::uncounted::{OtherOwners, held_back};
 use crate::api::AutoReplaySelection;
 use crate::cache::IdleCache;

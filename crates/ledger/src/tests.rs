@@ -1,6 +1,7 @@
 mod archive;
 mod packs;
 mod reopening;
+mod truncations;
 mod verdicts;
 
 use super::*;

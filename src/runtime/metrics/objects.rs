@@ -3,7 +3,7 @@
 
 use crate::api::{
     AutoReplayStatus, Backlog, ConsumerGroupDLQ, DLQReplay, DlqRef, FailureRate, QueueResource,
-    ShareGroupDLQ, Time, conditions, outcome,
+    Recording, ShareGroupDLQ, Time, conditions, outcome,
 };
 use crate::ledger::FollowedLedgers;
 use kube::ResourceExt;
@@ -21,6 +21,7 @@ pub type Stores<K> = Vec<Store<DeserializeGuard<K>>>;
 type Labels = Vec<(&'static str, String)>;
 type BacklogValue = fn(&Backlog) -> Option<i64>;
 type AutoReplayValue = fn(&AutoReplayStatus) -> Option<i64>;
+type RecordingValue = fn(&Recording) -> Option<i64>;
 type FailureRateValue = fn(&FailureRate) -> Option<f64>;
 
 const BACKLOG_GAUGES: [(&str, &str, BacklogValue); 12] = [
@@ -87,6 +88,24 @@ const BACKLOG_GAUGES: [(&str, &str, BacklogValue); 12] = [
         "open_expiry_timestamp_seconds",
         "When retention may make an open message impossible to replay.",
         |backlog| backlog.expiry_time.as_ref().map(seconds),
+    ),
+];
+
+const RECORDING_GAUGES: [(&str, &str, RecordingValue); 2] = [
+    (
+        "missing_messages",
+        "Open messages that were recently lost with a deleted or truncated topic.",
+        |recording| Some(recording.missing_messages()),
+    ),
+    (
+        "last_gap_timestamp_seconds",
+        "The last time at which dead letters were lost or may have been.",
+        |recording| {
+            let now = redrive_core::time::now() / 1000;
+            let gaps = recording.gaps.iter();
+            gaps.map(|gap| gap.until.as_ref().map_or(now, seconds))
+                .max()
+        },
     ),
 ];
 
@@ -256,6 +275,13 @@ fn encode_queues(encoder: &mut DescriptorEncoder, queues: &[&dyn QueueResource])
                 .iter()
                 .filter_map(|&queue| Some((queue_labels(queue), value(backlog(queue)?)?))),
         )?;
+    }
+    for (name, help, value) in RECORDING_GAUGES {
+        let sample = |&queue: &&dyn QueueResource| {
+            let recording = queue.queue_status()?.recording.as_ref()?;
+            Some((queue_labels(queue), value(recording)?))
+        };
+        gauge(encoder, name, help, queues.iter().filter_map(sample))?;
     }
     for (name, help, value) in FAILURE_RATE_GAUGES {
         let sample = |&queue: &&dyn QueueResource| {

@@ -267,6 +267,11 @@ tests:
   - {series: 'redrive_last_expired_timestamp_seconds{queue_namespace="shop",namespace="shop",name="expired"}', values: 0x70}
   - {series: 'redrive_expired_messages{queue_namespace="shop",namespace="shop",name="long-ago"}', values: 5x70}
   - {series: 'redrive_last_expired_timestamp_seconds{queue_namespace="shop",namespace="shop",name="long-ago"}', values: -86400x70}
+  - {series: 'redrive_missing_messages{queue_namespace="shop",namespace="shop",name="gap"}', values: 0x70}
+  - {series: 'redrive_last_gap_timestamp_seconds{queue_namespace="shop",namespace="shop",name="gap"}', values: 0x70}
+  - {series: 'redrive_missing_messages{queue_namespace="shop",namespace="shop",name="long-ago"}', values: 5x70}
+  - {series: 'redrive_last_gap_timestamp_seconds{queue_namespace="shop",namespace="shop",name="long-ago"}', values: -86400x70}
+  - {series: 'redrive_missing_messages{queue_namespace="shop",namespace="shop",name="expired"}', values: 0x70}
   - {series: 'redrive_unsettled_messages{queue_namespace="shop",namespace="shop",name="hung"}', values: 1x70}
   - {series: 'redrive_unsettled_messages{queue_namespace="shop",namespace="shop",name="sending"}', values: 9x70}
   - {series: 'redrive_replays{queue_namespace="shop",namespace="shop",name="sending",state="Working"}', values: 1x70}
@@ -282,6 +287,7 @@ tests:
     eval_time: 65m
     exp_samples:
     - {value: 1, labels: '{alertname="RedriveMessagesExpired",name="expired"}'}
+    - {value: 1, labels: '{alertname="RedriveDeadLettersMissing",name="gap"}'}
     - {value: 1, labels: '{alertname="RedriveMessagesUnsettled",name="hung"}'}
     - {value: 1, labels: '{alertname="RedriveOpenCountHeldBack",name="hanging"}'}
     - {value: 1, labels: '{alertname="RedriveDeadLettersUnowned",name="shared"}'}

@@ -126,6 +126,15 @@
     summary: Kafka deleted messages that nobody had replayed or dismissed.
     description: "{{ $value | humanize }} expired unhandled: kubectl redrive show QUEUE_NAME -n QUEUE_NAMESPACE"
 
+- alert: RedriveDeadLettersMissing
+  expr: |-
+    max by (QUEUE_LABELS) (redrive_missing_messages)
+    and on (QUEUE_LABELS) time() - redrive_last_gap_timestamp_seconds < 86400
+  labels: {severity: warning}
+  annotations:
+    summary: Dead letters were lost, or may have been.
+    description: "For the period and the cause: kubectl redrive show QUEUE_NAME -n QUEUE_NAMESPACE"
+
 - alert: RedriveMessagesUnsettled
   expr: |-
     max by (QUEUE_LABELS) (redrive_unsettled_messages) > 0

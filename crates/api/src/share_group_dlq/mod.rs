@@ -9,6 +9,7 @@ mod failure_rate;
 mod kafka;
 mod payload;
 mod reason;
+mod recording;
 mod status;
 
 pub use auto_replay::*;
@@ -18,6 +19,7 @@ pub use failure_rate::*;
 pub use kafka::*;
 pub use payload::*;
 pub use reason::DlqReason;
+pub use recording::*;
 pub use status::*;
 
 use super::{Condition, schema};

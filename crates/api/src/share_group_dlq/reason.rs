@@ -116,6 +116,8 @@ pub enum DlqReason {
     TopicOperatorWarning,
     /// Kafka has deleted open messages.
     MessagesExpired,
+    /// `status.recording` has a gap, so dead letters were lost or may have been.
+    DeadLettersMissing,
     /// An open transaction hides records of the dead-letter topic.
     CountHeldBack,
     /// ACLs may hide groups that would also receive replayed messages.

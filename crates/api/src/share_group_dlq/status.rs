@@ -48,6 +48,10 @@ pub struct ShareGroupDLQStatus {
     #[serde(skip_serializing_if = "Option::is_none")]
     pub backlog: Option<Backlog>,
 
+    /// Since when failures have been recorded in the topic, and the gaps in that record.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub recording: Option<Box<super::Recording>>,
+
     /// What automatic replay is doing or waiting for. Omitted without spec.autoReplay.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub auto_replay: Option<Box<AutoReplayStatus>>,

@@ -24,8 +24,8 @@ const MAX_RANGES: usize = 256;
 const MAX_LIST_BYTES: usize = 16 << 10;
 /// Limits `status.backlog.openOffsets`.
 const MAX_OFFSET_BYTES: usize = 4 << 10;
-/// The total is reported for this long after it last grew.
-const REPORTED_FOR: Millis = 7 * 24 * 3_600_000;
+/// A loss is reported for this long after it last grew.
+pub const REPORTED_FOR: Millis = 7 * 24 * 3_600_000;
 
 /// The later of two totals is the greater value.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]

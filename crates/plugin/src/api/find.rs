@@ -8,7 +8,7 @@ use jiff::Timestamp;
 use redrive_api::dlq_query::{
     Content, MAX_LIMIT, Message, MessageState, MessagesQuestion, QueryPager,
 };
-use redrive_api::{FilterReport, Selection};
+use redrive_api::{FilterReport, Gap, Selection};
 use std::time::{Duration, Instant};
 
 /// The operator runs eight queries at once, and other users need some of them.
@@ -38,6 +38,8 @@ pub struct SearchPage {
     pub partial: Vec<Message>,
     pub scanned: i64,
     pub states_unknown: bool,
+    /// The periods whose dead letters may be missing, on a queue's last page.
+    pub gaps: Vec<Gap>,
     /// Set on a queue's last page.
     pub end: Option<Result<Coverage, Failure>>,
 }
@@ -132,6 +134,7 @@ impl Cluster {
             found: Vec::new(),
             room: search.limit as usize,
             partial: Vec::new(),
+            gaps: queue.gaps().to_vec(),
             coverage: Coverage {
                 awaits_topic: queue.awaits_topic(),
                 ..Coverage::default()
@@ -152,6 +155,7 @@ struct QueueSearch {
     /// What is left of the limit.
     room: usize,
     partial: Vec<Message>,
+    gaps: Vec<Gap>,
     coverage: Coverage,
 }
 
@@ -164,11 +168,13 @@ async fn next_page(state: Option<QueueSearch>) -> Option<(SearchPage, Option<Que
         partial: Vec::new(),
         scanned: 0,
         states_unknown: false,
+        gaps: Vec::new(),
         end: None,
     };
     page.end = state.fill(&mut page).await.transpose();
     if page.end.is_some() {
         page.partial = state.partial.drain(..).take(state.room).collect();
+        page.gaps = std::mem::take(&mut state.gaps);
     }
     let next = page.end.is_none().then_some(state);
     Some((page, next))

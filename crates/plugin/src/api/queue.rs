@@ -310,6 +310,15 @@ impl QueueView {
         Some(self.failure_rate()?.raised_since.as_ref()?.0)
     }
 
+    pub fn recording(&self) -> Option<&redrive_api::Recording> {
+        self.status()?.recording.as_deref()
+    }
+
+    /// Returns the recent periods whose dead letters were lost or may have been.
+    pub fn gaps(&self) -> &[redrive_api::Gap] {
+        self.recording().map_or(&[], |recording| &recording.gaps)
+    }
+
     pub fn backlog(&self) -> Option<&Backlog> {
         self.status()?.backlog.as_ref()
     }

@@ -42,6 +42,8 @@ struct Results {
     /// The URL of the next fragment.
     next: Option<String>,
     conclusion: &'static str,
+    /// Since when the queues have recorded failures, if nothing was found.
+    recorded: Vec<String>,
 }
 
 /// What could not be searched in a queue.
@@ -125,7 +127,16 @@ pub async fn fragment(context: RequestContext) -> Fragment {
         .map(|names| format!(" in {}", names.join(", ")))
         .unwrap_or_default();
 
+    let recorded = if has_matches {
+        Vec::new()
+    } else {
+        find::recorded_since(queues, |queue| {
+            format!("{}/{}", queue.namespace(), queue.id().label())
+        })
+    };
+
     render(&Results {
+        recorded,
         rows,
         gaps,
         searched,

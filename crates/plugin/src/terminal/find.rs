@@ -42,7 +42,7 @@ pub async fn find(session: &Session, args: &FindArgs) -> Result<Exit, Failure> {
         let page = pages.next().await;
         progress.clear()?;
         let Some(page) = page else {
-            return results.finish();
+            return results.finish(&queues);
         };
         results.add(page)?;
     }
@@ -171,7 +171,7 @@ impl<'a> Results<'a> {
         ))
     }
 
-    fn finish(mut self) -> Result<Exit, Failure> {
+    fn finish(mut self, queues: &[QueueView]) -> Result<Exit, Failure> {
         for page in std::mem::take(&mut self.partial) {
             self.add_matches(&page, &page.partial)?;
         }
@@ -189,7 +189,17 @@ impl<'a> Results<'a> {
             None if self.notes.is_empty() => page.text(find::NOT_FOUND),
             None => page.text(find::NOT_FOUND_SO_FAR),
         };
-        let data = json!({"items": self.items, "queues": self.queues, "scanned": self.scanned, "unsearched": self.gaps});
+        if self.first.is_none() {
+            let name =
+                |queue: &QueueView| label(self.session, queue.namespace(), &queue.id().label());
+            page.text(find::recorded_since(queues, name).join("\n"));
+        }
+        let recorded = queues.iter().map(|queue| {
+            let since = queue.recording().and_then(|recording| recording.since.as_ref());
+            json!({"namespace": queue.namespace(), "queue": queue.name(), "queueKind": queue.id().kind, "since": since})
+        });
+        let recorded: Vec<_> = recorded.collect();
+        let data = json!({"items": self.items, "queues": self.queues, "recorded": recorded, "scanned": self.scanned, "unsearched": self.gaps});
         self.session.printer.print(&page, &data, [])?;
         Ok(self.exit)
     }

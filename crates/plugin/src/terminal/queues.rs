@@ -441,6 +441,7 @@ impl QueriedRow<'_> {
             "heldBack": open.map(|open| open.uncounted.held_back),
             "unowned": open.map(|open| open.uncounted.unowned),
             "expired": open.map(|open| open.uncounted.expired),
+            "missing": open.map(|open| open.uncounted.missing),
             "parked": queue.auto_replay_policy().map(|_| open.map_or(queue.parked_count(), OpenSummary::parked)),
             "failingPercent": queue.failure_rate().and_then(|rate| rate.percent),
             "failingSince": queue.failing_since().map(exact_time),

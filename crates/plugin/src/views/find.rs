@@ -1,15 +1,16 @@
 //! The results of a search across queues.
 
 use super::messages::{MessageLabel, filter_notes, unsearchable};
-use super::open::STATES_UNKNOWN;
-use super::text::{ago, counted, valid_time};
+use super::open::{self, STATES_UNKNOWN};
+use super::text::{ago, counted, exact_time, valid_time};
 use super::{Words, history, payload};
-use crate::api::{Coverage, SearchPage};
+use crate::api::{Coverage, QueueView, SearchPage};
 use jiff::Timestamp;
 use redrive_api::clip;
 use redrive_api::dlq_query::Message;
 
 const MAX_EXCERPT_CHARS: usize = 76;
+const MAX_NAMED_QUEUES: usize = 5;
 /// A search reads dead letters, so it cannot tell a message that never failed from one that does
 /// not exist.
 pub const NOT_FOUND: &str = "No failed message matches. A message that never failed, or whose \
@@ -52,8 +53,38 @@ impl FoundMessage {
     }
 }
 
+/// Says since when the queues have recorded failures, because a search cannot find earlier ones.
+/// The queues that began last come first.
+pub fn recorded_since(queues: &[QueueView], label: impl Fn(&QueueView) -> String) -> Vec<String> {
+    let since = |queue: &QueueView| Some(queue.recording()?.since.as_ref()?.0);
+    let starts = queues
+        .iter()
+        .filter_map(|queue| Some((since(queue)?, label(queue))));
+    let mut starts: Vec<_> = starts.collect();
+    starts.sort_by_key(|(since, _)| std::cmp::Reverse(*since));
+
+    let mut lines = Vec::new();
+    for (since, label) in starts.iter().take(MAX_NAMED_QUEUES) {
+        lines.push(format!(
+            "{label} has recorded failures since {}.",
+            exact_time(*since)
+        ));
+    }
+    if starts.len() > MAX_NAMED_QUEUES {
+        let others = counted((starts.len() - MAX_NAMED_QUEUES) as i64, "more queue");
+        lines.push(format!("{others} began no later."));
+    }
+    lines
+}
+
 /// Says why a queue may have matches that were not found, once its search has ended.
 pub fn gaps(page: &SearchPage) -> Vec<String> {
+    let mut gaps = unsearched(page);
+    gaps.extend(page.gaps.iter().map(open::gap));
+    gaps
+}
+
+fn unsearched(page: &SearchPage) -> Vec<String> {
     let Coverage {
         remaining,
         is_at_limit,

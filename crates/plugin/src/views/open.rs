@@ -1,11 +1,11 @@
 //! A queue's open messages and their deadline, from the most recent source available.
 
 use super::counts;
-use super::text::{counted, duration, number, pluralize};
+use super::text::{capitalize, counted, duration, number, pluralize};
 use crate::api::QueueView;
 use jiff::Timestamp;
 use redrive_api::dlq_query::{AutoReplayCounts, GroupsAnswer, OpenCount};
-use redrive_api::{Backlog, Leftovers};
+use redrive_api::{Backlog, Gap, Leftovers, Recording};
 use serde::Serialize;
 
 #[derive(Clone, Debug, PartialEq, Eq, Serialize)]
@@ -34,7 +34,7 @@ pub struct OpenSummary {
     pub auto_replay: Option<AutoReplayCounts>,
 }
 
-/// What is not open, and yet not known to be handled. The fields are as in `status.backlog`.
+/// What is not open, and yet not known to be handled. The fields are as in the status.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize)]
 #[serde(rename_all = "camelCase")]
 pub struct Uncounted {
@@ -42,6 +42,10 @@ pub struct Uncounted {
     pub held_back: i64,
     pub unowned: i64,
     pub expired: i64,
+    /// The open messages that were lost in a gap. Others may have failed unseen.
+    pub missing: i64,
+    #[serde(skip)]
+    pub has_gaps: bool,
 }
 
 impl Uncounted {
@@ -53,6 +57,7 @@ impl Uncounted {
         let counts = [
             (self.unsettled, "message", "sent, with no result yet"),
             (self.expired, "message", "that expired unhandled"),
+            (self.missing, "message", "that Kafka lost"),
             (self.held_back, "record", "held back by an open transaction"),
             (self.unowned, "dead letter", "that no queue owns"),
         ];
@@ -61,6 +66,9 @@ impl Uncounted {
             if count > 0 {
                 parts.push(format!("{} {state}", counted(count, noun)));
             }
+        }
+        if self.has_gaps && self.missing == 0 {
+            parts.push("any failures whose dead letters Kafka lost".into());
         }
         (!parts.is_empty()).then(|| format!("Not counted as open: {}.", parts.join(", ")))
     }
@@ -105,6 +113,8 @@ impl QueueView {
         let is_stale = is_operator_down || self.not_ready_message().is_some();
         let mut open = OpenSummary::new(live, self.backlog(), is_stale)?;
         open.is_contradicted = self.contradiction().is_some();
+        open.uncounted.has_gaps = !self.gaps().is_empty();
+        open.uncounted.missing = self.recording().map_or(0, Recording::missing_messages);
         if open.auto_replay.is_none()
             && let Some(status) = self.auto_replay_status()
         {
@@ -224,8 +234,8 @@ impl OpenSummary {
             uncounted: Uncounted {
                 unsettled: live.unsettled.cast_signed(),
                 held_back: live.held_back.cast_signed(),
-                unowned: 0,
                 expired: live.expired.cast_signed(),
+                ..Uncounted::default()
             },
         }
     }
@@ -254,6 +264,7 @@ impl OpenSummary {
                 held_back: backlog.held_back.unwrap_or(0),
                 unowned: backlog.unowned.unwrap_or(0),
                 expired: backlog.expired.unwrap_or(0),
+                ..Uncounted::default()
             },
         })
     }
@@ -329,6 +340,10 @@ pub fn lost(count: i64) -> String {
         "{} {state}, and no payload is embedded.",
         counted(count, "message")
     )
+}
+
+pub fn gap(gap: &Gap) -> String {
+    format!("{}.", capitalize(&gap.to_string()))
 }
 
 /// Limits what a replay has left to what the queue has open, which only a live count proves.

@@ -29,6 +29,8 @@ pub enum Health {
     ReplayFailed,
     Unconfirmed,
     Lost,
+    /// Dead letters were lost or may have been.
+    Gaps,
     /// Messages have expired, or no queue owns them.
     Uncounted,
     Parked,
@@ -249,6 +251,7 @@ impl Health {
                 Self::Unconfirmed,
             ),
             (open.is_some_and(|open| open.lost > 0), Self::Lost),
+            (!queue.gaps().is_empty(), Self::Gaps),
             (
                 summary.auto_replay.parked.is_some() || !summary.auto_replay.held.is_empty(),
                 Self::Parked,
@@ -297,6 +300,7 @@ impl Health {
                 }
                 _ => "retries are overdue".into(),
             },
+            Self::Gaps if left_to_user(summary) == Some(0) => "failures may be lost".into(),
             Self::Uncounted => "not all are handled".into(),
             Self::Replaying => "being replayed".into(),
             Self::Recovering => "retrying by itself".into(),
@@ -345,6 +349,10 @@ impl Health {
             Self::Lost => (
                 "Originals have been deleted".into(),
                 open::lost(summary.open.as_ref()?.lost),
+            ),
+            Self::Gaps => (
+                "The record of failures has a gap".into(),
+                open::gap(summary.queue.gaps().last()?),
             ),
             Self::Waiting
                 if summary.auto_replay.is_on && summary.open.as_ref()?.uncounted.held_back == 0 =>

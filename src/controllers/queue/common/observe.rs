@@ -11,6 +11,7 @@ mod owners;
 mod poller;
 pub mod snapshot;
 pub mod sources;
+mod truncation;
 mod unreadable;
 mod wrong_sends;
 
@@ -19,12 +20,13 @@ use self::count_inputs::{CountInputs, OtherQueueBacklog, Retention};
 use self::ledger_cache::{LedgerCache, LedgerView};
 use self::open_counts::OpenCounts;
 use self::poller::{CountedQueue, Pollers};
-use self::snapshot::{OpenCount, OpenSummary, QueueState};
+use self::snapshot::{BacklogStats, OpenCount, OpenSummary, QueueState};
 use super::auto_replay::ledger_loss::LedgerLosses;
 use super::plan::masks;
 use crate::api::QueueResource;
 use crate::controllers::context::Context;
 use crate::controllers::queue_cache::{QueueKey, Target};
+use crate::kafka::admin::Topic;
 use crate::kafka::reader::expect_rereads;
 use crate::kafka::settings::Settings;
 use redrive_core::backlog::LastCount;
@@ -84,7 +86,74 @@ impl CountService {
         Some(view)
     }
 
+    /// Returns the backlog of `kafka` with its open count and its truncations.
     pub async fn count(
+        &self,
+        context: &Context,
+        object: &dyn QueueResource,
+        settings: Settings,
+        kafka: &QueueState<'_>,
+        view: &LedgerView,
+    ) -> Option<BacklogStats> {
+        let (stats, topic) = (kafka.backlog?, kafka.topic.found()?);
+        self.pollers
+            .watch_ends(QueueKey::of(object), &settings, &topic.name, &stats.ends);
+        let truncated = self.truncations(context, object, &settings, (topic, stats), view);
+        let truncated = Box::pin(truncated).await;
+        let open = match truncated {
+            Some(_) => {
+                self.count_open(context, object, settings, kafka, view)
+                    .await
+            }
+            // New dead letters might pass for the closed ones whose offsets they have.
+            None => OpenCount::Counting,
+        };
+        Some(BacklogStats {
+            open,
+            truncated,
+            pack_bytes_per_day: view.pack_bytes_per_day,
+            ..stats.clone()
+        })
+    }
+
+    /// Returns `None` if the check has failed. The next reconcile repeats it.
+    async fn truncations(
+        &self,
+        context: &Context,
+        object: &dyn QueueResource,
+        settings: &Settings,
+        (topic, stats): (&Topic, &BacklogStats),
+        view: &LedgerView,
+    ) -> Option<BTreeMap<i32, i64>> {
+        let suspects = truncation::suspects(object, topic.id, &stats.ends);
+        if suspects.is_empty() {
+            return Some(BTreeMap::new());
+        }
+        let queue = Queue::resolve(
+            object,
+            topic.name.clone(),
+            settings.clone(),
+            context.services(),
+        )?;
+        match truncation::record(context, &queue, topic.id, view, &suspects).await {
+            Ok(truncated) => {
+                if !truncated.is_empty() {
+                    self.forget(&QueueKey::of(object));
+                    context.backlogs.forget_dead_letters(&queue, topic.id).await;
+                }
+                Some(truncated)
+            }
+            Err(error) => {
+                tracing::warn!(topic = topic.name, %error, "cannot check or record whether the topic was truncated");
+                context
+                    .metrics
+                    .failed(object.queue_kind().singular(), "ReadDeadLetter");
+                None
+            }
+        }
+    }
+
+    async fn count_open(
         &self,
         context: &Context,
         object: &dyn QueueResource,
@@ -99,8 +168,6 @@ impl CountService {
         if super::auto_replay::is_busy(object) {
             expect_rereads(&settings, &topic.name);
         }
-        self.pollers
-            .watch_ends(name.clone(), &settings, &topic.name, &stats.spans);
         if let Some(entry) = &view.unreadable {
             return unreadable::observe(context, object, &settings, (topic.id, stats), entry).await;
         }

@@ -6,6 +6,7 @@ pub mod durability;
 pub mod expiry;
 pub mod identity;
 pub mod masks;
+pub mod recording;
 pub mod replayable;
 pub mod schemas;
 pub mod source_ids;

@@ -89,6 +89,7 @@ pub fn publish_events(
     }
     if let Some(current) = current {
         events::publish_deleted_messages(context, object, current, status);
+        events::publish_gaps(context, object, current, status);
         events::publish_failure_rate(context, object, current, status);
     }
     if current != Some(status)

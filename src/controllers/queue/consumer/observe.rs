@@ -272,13 +272,10 @@ async fn count(
     let view = counts
         .ledger_view(context, object, &settings, &kafka.state())
         .await?;
-    let open = counts
+    *backlog = counts
         .count(context, object, settings, &kafka.state(), &view)
         .await;
-    let stats = backlog.as_mut()?;
-    stats.open = open;
-    stats.pack_bytes_per_day = view.pack_bytes_per_day;
-    let OpenCount::Counted { summary, .. } = &stats.open else {
+    let OpenCount::Counted { summary, .. } = &backlog.as_ref()?.open else {
         return None;
     };
     Some(Counted {

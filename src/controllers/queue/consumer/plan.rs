@@ -11,13 +11,15 @@ use super::KIND;
 use super::observe::{ConsumerQueueObservation, KafkaState, ObserveError};
 use crate::api::{
     AutoReplayStatus, Backlog, BrokerStatus, ConsumerGroupDLQ, ConsumerGroupDLQStatus,
-    DlqReason as Reason, ReplayTopicStatus, SourceStatus, StrimziCluster, Time, TopicStatus,
+    DlqReason as Reason, Recording, ReplayTopicStatus, SourceStatus, StrimziCluster, Time,
+    TopicStatus,
 };
 use crate::api::{QueueResource, conditions};
 use crate::connect::plaintext;
 use crate::controllers::queue::common::observe::snapshot::OpenCount;
 use crate::controllers::queue::common::plan::checks::{Check, Checks, Warning};
 use crate::controllers::queue::common::plan::identity::{accepted_ledger, check_cluster_id};
+use crate::controllers::queue::common::plan::recording::{self, RecordingInputs, Writes};
 use crate::controllers::queue::common::plan::{
     StatusUpdate, backlog, replayable, schemas, source_ids,
 };
@@ -39,6 +41,8 @@ pub struct Plan {
     share_group: Option<bool>,
     topic: StatusUpdate<TopicStatus>,
     backlog: StatusUpdate<Backlog>,
+    /// `None` keeps the current value.
+    recording: Option<Box<Recording>>,
     /// `None` keeps the current value.
     sources: Option<Vec<SourceStatus>>,
     /// The count behind `backlog`. It is set only for a queue with automatic replay, whose stage
@@ -65,6 +69,7 @@ impl Plan {
         status.topic_seen =
             status.topic.is_none() && (has_seen_topic(object) || has_stopped_working);
         status.backlog = self.backlog.apply(status.backlog);
+        status.recording = self.recording.clone().or(status.recording);
         status.auto_replay = self.auto_replay.apply(status.auto_replay);
         status.replay_topics = self.replay_topics.clone().unwrap_or(status.replay_topics);
         status.sources = self.sources.clone().unwrap_or(status.sources);
@@ -101,6 +106,7 @@ fn unobserved(object: &ConsumerGroupDLQ, cause: Check) -> Plan {
         share_group: None,
         topic: StatusUpdate::Keep,
         backlog: StatusUpdate::Keep,
+        recording: None,
         sources: None,
         count: None,
         replay_topic_inputs: None,
@@ -130,12 +136,27 @@ fn plan_with_state(
             backlog_status(object, kafka, observed.now),
         ),
     };
+    let inputs = RecordingInputs {
+        writes: if topic.is_true() {
+            Writes::Accepted
+        } else {
+            Writes::Unknown
+        },
+        can_fail: true,
+        // An application's producer retries for two minutes by default.
+        drops_during_restart: false,
+        backlog: backlog::after(object, &backlog),
+        last_observed_at: observed.last_observed_at,
+        now: observed.now,
+    };
+    let recording = recording::status(object, &state, inputs);
     let mut warnings = verification::warnings(&verdict);
     warnings.extend(warnings::collect(
         object,
         observed,
         kafka,
         backlog::after(object, &backlog),
+        recording.as_deref(),
     ));
     if topic.is_tolerated()
         && warnings
@@ -184,6 +205,7 @@ fn plan_with_state(
         share_group: Some(kafka.cluster.is_share_group(object)),
         topic: topic_status,
         backlog,
+        recording,
         sources: Some(source_ids::status(
             object,
             &state,

@@ -46,15 +46,6 @@ pub async fn apply(
         return applied;
     };
     let admin = context.clusters.admin(&settings);
-    if let Some(loss) = &plan.loss {
-        tracing::warn!("{}", loss.message);
-        context.events.warning(
-            &object.object_ref(&()),
-            loss.reason,
-            "ConfigureTopic",
-            loss.message.as_str(),
-        );
-    }
     for action in &plan.actions {
         if !context.leadership.is_held() {
             applied.stopped = true;

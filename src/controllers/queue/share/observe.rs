@@ -194,14 +194,10 @@ async fn observe_kafka(
             view.ownership
         };
         if may_count(object, &kafka) {
-            let open = caches
+            kafka.backlog = caches
                 .counts
                 .count(context, object, settings, &kafka.state(), &view)
                 .await;
-            if let Some(stats) = &mut kafka.backlog {
-                stats.open = open;
-                stats.pack_bytes_per_day = view.pack_bytes_per_day;
-            }
         }
     }
     KafkaObservation::Reached(kafka)

@@ -40,19 +40,17 @@ pub use topic::topic_keys;
 use super::observe::related_objects::Relation;
 use super::observe::snapshot::{KafkaObservation, KafkaState, ShareQueueObservation};
 use crate::api::{
-    AutoReplayStatus, Backlog, BrokerStatus, Provisioner, QueueKind, ReplayTopicStatus,
+    AutoReplayStatus, Backlog, BrokerStatus, Provisioner, QueueKind, Recording, ReplayTopicStatus,
     ShareGroupDLQ, SourceStatus, TopicStatus,
 };
 use crate::connect::plaintext;
 use crate::connect::strimzi::kafka_topic::DesiredKafkaTopic;
 use crate::controllers::queue::common::observe::snapshot::OpenCount;
-use crate::controllers::queue::common::plan::identity::{
-    accepted_ledger, check_cluster_id, previous_status,
-};
+use crate::controllers::queue::common::plan::identity::{accepted_ledger, check_cluster_id};
 use crate::controllers::queue::common::plan::{backlog, replayable, schemas, source_ids};
 use crate::controllers::queue::common::replay_topic;
-use crate::kafka::admin::{ConfigChange, NewTopic, TopicLookup};
-use crate::kafka::{TopicId, parse_topic_id, topic_id_text};
+use crate::kafka::admin::{ConfigChange, NewTopic};
+use crate::kafka::{TopicId, topic_id_text};
 use redrive_core::verify::setup::{config_values, kafka_too_old};
 
 /// One idempotent change to Kafka or to a KafkaTopic.
@@ -139,8 +137,8 @@ pub struct Plan {
     /// The group configs that Redrive set and may have to reset. `None` keeps the current value.
     pub group_configs: Option<Vec<String>>,
     pub retained_by: StatusUpdate<String>,
-    /// Set if the topic was deleted outside Redrive.
-    pub loss: Option<TopicLoss>,
+    /// `None` keeps the current value.
+    pub recording: Option<Box<Recording>>,
     /// Whether ownership of a new topic may be recorded. It is false if the ledger is hidden, lost
     /// or replaced.
     pub has_ledger: bool,
@@ -155,13 +153,6 @@ impl Plan {
             _ => None,
         })
     }
-}
-
-/// The Event for a topic that was deleted outside Redrive.
-#[derive(Clone, Debug, PartialEq, Eq)]
-pub struct TopicLoss {
-    pub reason: &'static str,
-    pub message: String,
 }
 
 /// The reason that nothing may be changed for the object right now.
@@ -220,7 +211,7 @@ fn no_changes(object: &ShareGroupDLQ, check: Check, requeue: Requeue) -> Plan {
         sources: None,
         group_configs: None,
         retained_by: StatusUpdate::Keep,
-        loss: None,
+        recording: None,
         has_ledger: false,
         requeue,
     }
@@ -241,6 +232,7 @@ fn plan_with_state(
         let plan = no_changes(object, supported, Requeue::Resync);
         return Plan {
             broker,
+            recording: losses::recording(object, observed, kafka, false, None),
             retained_by,
             ..plan
         };
@@ -269,6 +261,13 @@ fn plan_with_state(
     } else {
         backlog::status(object, &kafka.state(), observed.now)
     };
+    let recording = losses::recording(
+        object,
+        observed,
+        kafka,
+        group.is_true(),
+        backlog::after(object, &backlog),
+    );
     let verdict = verification::verdict(object, observed, kafka);
     let checks = Checks {
         reads_replay_topic: false,
@@ -286,6 +285,7 @@ fn plan_with_state(
             kafka,
             &verdict,
             backlog::after(object, &backlog),
+            recording.as_deref(),
         ),
         suspended: object.spec.suspend,
         summary: summary(object, kafka),
@@ -302,7 +302,6 @@ fn plan_with_state(
         observed.recent.last_observed_at,
         observed.now,
     ));
-    let loss = topic_loss(object, kafka);
     let has_ledger = kafka.cluster.hidden_ledger.is_none()
         && accepted_ledger(object, &kafka.state()) == kafka.cluster.ledger;
     let checks = reverts::report(checks, object, observed, kafka);
@@ -337,7 +336,7 @@ fn plan_with_state(
         sources,
         group_configs,
         retained_by,
-        loss,
+        recording,
         has_ledger,
         requeue,
     }
@@ -382,40 +381,6 @@ fn requeue(hold: Option<&Hold>, awaits_external: bool, pending: bool) -> Requeue
         None if pending => Requeue::Soon,
         _ => Requeue::Resync,
     }
-}
-
-/// Detects a topic that was deleted or recreated since the last reconcile.
-fn topic_loss(object: &ShareGroupDLQ, kafka: &KafkaState) -> Option<TopicLoss> {
-    let before = previous_status(object, &kafka.state())?;
-    let count = before.backlog.as_ref()?.messages;
-    let id = before
-        .topic
-        .as_ref()?
-        .id
-        .as_deref()
-        .and_then(parse_topic_id)?;
-    let is_lost = match &kafka.topic {
-        TopicLookup::Found(topic) => topic.id != id,
-        TopicLookup::Missing => true,
-        TopicLookup::NotAuthorized | TopicLookup::Invalid => false,
-    };
-    let name = &kafka.topic_name;
-    let (reason, message) = match count {
-        0 => (
-            "TopicDeleted",
-            format!(
-                "topic {name} was deleted outside Redrive. It was empty at the last check; any \
-                 dead letters written since then are lost"
-            ),
-        ),
-        _ => (
-            "DeadLettersLost",
-            format!(
-                "topic {name} was deleted outside Redrive, and about {count} dead letters with it"
-            ),
-        ),
-    };
-    is_lost.then_some(TopicLoss { reason, message })
 }
 
 /// Builds the message of a true Ready condition: where dead letters go, and which checks were

@@ -4,7 +4,7 @@
 use super::apply::Applied;
 use super::plan::{Checks, KafkaAction, Plan, Requeue};
 use crate::api::{
-    BrokerStatus, ShareGroupDLQ, ShareGroupDLQStatus, Time, TopicOrigin, TopicStatus,
+    BrokerStatus, Recording, ShareGroupDLQ, ShareGroupDLQStatus, Time, TopicOrigin, TopicStatus,
 };
 use crate::controllers::context::Context;
 use crate::controllers::queue::common::status::{count_failure, publish_events, set_conditions};
@@ -96,6 +96,7 @@ fn build_at(
         });
     }
     status.topic = topic(status.topic, plan, applied);
+    status.recording = recording(status.recording, plan, applied);
     status.backlog = plan.backlog.apply(status.backlog);
     status.auto_replay = plan.auto_replay.apply(status.auto_replay);
     status.retained_by = plan.retained_by.apply(status.retained_by);
@@ -120,6 +121,21 @@ fn topic(before: Option<TopicStatus>, plan: &Plan, applied: &Applied) -> Option<
         return before;
     }
     plan.topic.apply(before)
+}
+
+/// The plan counts on its actions to start the recording.
+fn recording(
+    before: Option<Box<Recording>>,
+    plan: &Plan,
+    applied: &Applied,
+) -> Option<Box<Recording>> {
+    let Some(mut planned) = plan.recording.clone() else {
+        return before;
+    };
+    if applied.failure.is_some() && before.is_none_or(|before| before.since.is_none()) {
+        planned.since = None;
+    }
+    Some(planned)
 }
 
 /// A failed change may still have taken effect, so after a failure both the old and the new names

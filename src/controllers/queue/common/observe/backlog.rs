@@ -2,7 +2,7 @@
 //! records.
 
 use super::snapshot::BacklogStats;
-use crate::api::QueueKind;
+use crate::api::{LogEnd, QueueKind};
 use crate::kafka::admin::{Admin, AdminError, BrokerError, ListedOffset, OffsetSpec, Topic};
 use crate::kafka::{Span, TopicPartition};
 use crate::runtime::Metrics;
@@ -25,21 +25,23 @@ pub async fn read(
     let (Some(starts), Some(ends)) = (by_partition(starts), by_partition(ends)) else {
         return Ok(None);
     };
-    let ends = ends
-        .into_iter()
-        .map(|(partition, end)| (partition, end.offset));
-    let spans = ends
-        .zip(starts)
-        .map(|((partition, until), (_, start))| Span {
-            partition,
-            from: start.offset,
-            until,
-        });
+    let ends = ends.into_iter().map(|(partition, end)| LogEnd {
+        partition,
+        offset: end.offset,
+        leader_epoch: end.leader_epoch,
+    });
+    let ends: Vec<_> = ends.collect();
+    let spans = ends.iter().zip(starts).map(|(end, (_, start))| Span {
+        partition: end.partition,
+        from: start.offset,
+        until: end.offset,
+    });
     let spans: Vec<_> = spans.collect();
     let messages = count(&spans);
     if messages == 0 {
         return Ok(Some(BacklogStats {
             spans,
+            ends,
             last_hour: Some(0),
             ..BacklogStats::default()
         }));
@@ -47,6 +49,7 @@ pub async fn read(
     let stats = BacklogStats {
         messages,
         spans,
+        ends,
         ..BacklogStats::default()
     };
     Ok(Some(

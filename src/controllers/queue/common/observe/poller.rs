@@ -12,11 +12,12 @@ pub use self::groups::secure_evidence;
 
 use self::arrivals::LastEnds;
 use super::ledger_cache::LedgerCache;
+use crate::api::LogEnd;
 use crate::controllers::context::Context;
 use crate::controllers::inbox::Inbox;
 use crate::controllers::queue_cache::QueueKey;
+use crate::kafka::TopicId;
 use crate::kafka::settings::Settings;
-use crate::kafka::{Span, TopicId};
 use futures::stream::FuturesUnordered;
 use futures::{FutureExt, StreamExt};
 use parking_lot::Mutex;
@@ -95,11 +96,11 @@ pub struct Pollers {
 }
 
 impl Pollers {
-    /// Has the queue reconciled when its dead-letter topic grows past these spans.
-    pub fn watch_ends(&self, queue: QueueKey, settings: &Settings, topic: &str, spans: &[Span]) {
+    /// Has the queue reconciled when its dead-letter topic no longer has these ends.
+    pub fn watch_ends(&self, queue: QueueKey, settings: &Settings, topic: &str, ends: &[LogEnd]) {
         let registry = &mut self.registry.lock();
         let poller = self.poller(registry, settings);
-        let ends = LastEnds::new(topic, spans);
+        let ends = LastEnds::new(topic, ends);
         poller.queues.lock().ends.insert(queue, ends);
     }
 

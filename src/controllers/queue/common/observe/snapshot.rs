@@ -1,6 +1,6 @@
 //! The observed state that both kinds of queue have. This module does no I/O.
 
-use crate::api::OpenRange;
+use crate::api::{LogEnd, OpenRange};
 use crate::kafka::admin::{Configs, TopicLookup};
 use crate::kafka::{Span, TopicId};
 use redrive_core::backlog::{
@@ -66,6 +66,11 @@ pub struct BacklogStats {
     pub messages: i64,
     /// The offset range of each partition, from log start to log end.
     pub spans: Vec<Span>,
+    /// The end of each partition, in the order of their numbers.
+    pub ends: Vec<LogEnd>,
+    /// The first offset that each truncated partition has lost since the status was written. `None`
+    /// if that was not checked.
+    pub truncated: Option<BTreeMap<i32, i64>>,
     pub open: OpenCount,
     /// The time of the oldest dead letter, in milliseconds since the epoch.
     pub oldest: Option<i64>,

@@ -19,6 +19,7 @@ pub fn status(
 ) -> StatusUpdate<Backlog> {
     match (kafka.topic, kafka.backlog) {
         (TopicLookup::Missing, _) => StatusUpdate::Clear,
+        (TopicLookup::Found(_), None) if previous(object, kafka).is_none() => StatusUpdate::Clear,
         (_, None) => StatusUpdate::Keep,
         (_, Some(stats)) => StatusUpdate::Set(build(object, kafka, stats, now)),
     }

@@ -104,12 +104,15 @@ pub fn unowned(
 }
 
 pub fn unclean_election(kafka: &QueueState<'_>) -> Option<Warning> {
-    kafka.topic_configs?.is_true(UNCLEAN_ELECTION).then(|| Warning {
-reason: Reason::UncleanElection,
-message: format!(
-            "after an unclean election in {}, new dead letters could take the offsets of handled \
-             ones, and would not show as open. Set {UNCLEAN_ELECTION}=false on the topic",
-kafka.topic_name
-),
-})
+    kafka
+        .topic_configs?
+        .is_true(UNCLEAN_ELECTION)
+        .then(|| Warning {
+            reason: Reason::UncleanElection,
+            message: format!(
+                "an unclean election in {} would lose its newest dead letters. Set \
+             {UNCLEAN_ELECTION}=false on the topic",
+                kafka.topic_name
+            ),
+        })
 }

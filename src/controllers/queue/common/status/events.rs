@@ -1,8 +1,8 @@
 //! Publishes Events for changes to a queue's conditions and failure rate, and for open messages
-//! that were deleted.
+//! that were deleted or lost.
 
 use crate::api::text::counted;
-use crate::api::{Condition, DlqReason, QueueResource, ShareGroupDLQStatus, conditions};
+use crate::api::{Condition, QueueResource, ShareGroupDLQStatus, conditions};
 use crate::controllers::context::Context;
 
 /// Publishes an Event when Ready changes, and on every retry while Kafka is unreachable. The
@@ -136,30 +136,33 @@ pub fn publish_deleted_messages(
             note,
         );
     }
-    // A ShareGroupDLQ reports the loss of its topic when it recreates it.
-    if object.application().is_none() {
-        return;
-    }
-    let is_missing = conditions::find(&after.conditions, conditions::TOPIC_READY)
-        .is_some_and(|ready| ready.reason == DlqReason::TopicMissing.to_string());
-    let is_recreated = after
-        .topic
-        .as_ref()
-        .is_some_and(|current| current.id != topic.id);
-    let is_same_cluster = before.broker.as_ref().map(|broker| &broker.cluster_id)
-        == after.broker.as_ref().map(|broker| &broker.cluster_id);
-    if (is_missing || is_recreated)
-        && is_same_cluster
-        && let Some(open @ 1..) = backlog.not_replayed
-    {
-        let note = format!(
-            "topic {} was deleted, and {} with it",
-            topic.name,
-            counted(open, "open message")
-        );
-        context
-            .events
-            .warning(&object.object_reference(), "DeadLettersLost", "Count", note);
+}
+
+pub fn publish_gaps(
+    context: &Context,
+    object: &dyn QueueResource,
+    before: &ShareGroupDLQStatus,
+    after: &ShareGroupDLQStatus,
+) {
+    let [before, after] = [before, after].map(|status| {
+        let recording = status.recording.as_ref();
+        recording.map_or(&[][..], |recording| &recording.gaps)
+    });
+    for gap in after {
+        let is_known = before.iter().any(|known| {
+            (known.cause, &known.from, known.messages) == (gap.cause, &gap.from, gap.messages)
+        });
+        if !is_known {
+            let note = gap.to_string();
+            tracing::warn!(
+                namespace = object.queue_namespace(),
+                queue = object.queue_name(),
+                "{note}"
+            );
+            context
+                .events
+                .warning(&object.object_reference(), "DeadLettersLost", "Count", note);
+        }
     }
 }
 

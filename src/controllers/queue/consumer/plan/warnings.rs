@@ -2,14 +2,16 @@
 //! user.
 
 use super::duplicates;
-use crate::api::{Backlog, ConsumerGroupDLQ, DeadLetterFormat, DlqReason as Reason, QueueResource};
+use crate::api::{
+    Backlog, ConsumerGroupDLQ, DeadLetterFormat, DlqReason as Reason, QueueResource, Recording,
+};
 use crate::controllers::queue::common::observe::snapshot::OpenCount;
 use crate::controllers::queue::common::plan::checks::Warning;
 use crate::controllers::queue::common::plan::identity::{
     ledger_hidden, ledger_lost, ledger_unreadable,
 };
 use crate::controllers::queue::common::plan::{
-    durability, expiry, masks, replayable, schemas, stuck_fields, uncounted,
+    durability, expiry, masks, recording, replayable, schemas, stuck_fields, uncounted,
 };
 use crate::controllers::queue::consumer::observe::{ConsumerQueueObservation, KafkaState};
 use crate::kafka::config;
@@ -23,6 +25,7 @@ pub fn collect(
     observed: &ConsumerQueueObservation,
     kafka: &KafkaState,
     backlog: Option<&Backlog>,
+    recording: Option<&Recording>,
 ) -> Vec<Warning> {
     let state = kafka.state();
     let cleartext = kafka.cluster.cleartext_warning.clone();
@@ -47,6 +50,7 @@ pub fn collect(
         observed.duplicate.as_deref().map(duplicates::warning),
         size_below_source(kafka),
         backlog.and_then(|backlog| expiry::messages_lost(object, backlog)),
+        recording::warning(object, recording),
         backlog.and_then(|backlog| uncounted::expired(&state, backlog)),
         stuck_fields::warning(object, false),
         uncounted::held_back(&state),

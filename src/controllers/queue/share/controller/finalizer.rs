@@ -177,10 +177,8 @@ impl ShareQueueController {
         actions: Vec<KafkaAction>,
         kept: Option<String>,
     ) -> Result<Action, ReconcileError> {
-        // Do not report a missing topic as lost, because the previous pass may have deleted it.
         let plan = plan::Plan {
             actions,
-            loss: None,
             ..plan::plan(object, observed)
         };
         let applied = self.apply(object, &plan).await?;

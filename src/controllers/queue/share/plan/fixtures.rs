@@ -127,6 +127,8 @@ pub fn kafka() -> KafkaState {
             pack_bytes_per_day: None,
             messages: 40,
             spans: vec![],
+            ends: vec![],
+            truncated: None,
             open: OpenCount::Counted {
                 summary: OpenSummary {
                     count: 30,

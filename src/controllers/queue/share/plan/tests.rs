@@ -3,6 +3,7 @@
 
 mod common_status;
 mod new_topics;
+mod recording;
 mod states;
 mod strimzi_topic;
 mod topic_configs;
@@ -18,7 +19,7 @@ use crate::controllers::queue::common::observe::snapshot::Ownership;
 use crate::controllers::queue::common::plan::identity::no_ledger_annotation_value;
 use crate::controllers::queue::share::apply::error::ApplyError;
 use crate::controllers::queue::share::observe::snapshot::RecentActivity;
-use crate::kafka::admin::{AdminError, BrokerError, Partition, Topic};
+use crate::kafka::admin::{AdminError, BrokerError, Partition, Topic, TopicLookup};
 use crate::kafka::share_groups::GroupKind;
 use crate::kafka::{TopicId, config};
 use kube::ResourceExt;
@@ -510,7 +511,7 @@ fn only_object_with_priority_changes_shared_topic() {
 
 #[test]
 fn external_topic_deletion_is_reported() {
-    let topic_loss = |change: fn(&mut ShareGroupDLQ, &mut KafkaState)| {
+    let lost = |change: fn(&mut ShareGroupDLQ, &mut KafkaState)| {
         let (mut object, mut observed) = scenario(|object, _| {
             mark_created(object);
             let status = object.status.get_or_insert_default();
@@ -519,7 +520,8 @@ fn external_topic_deletion_is_reported() {
                 ..Default::default()
             });
             status.backlog = Some(Backlog {
-                messages: 40,
+                messages: 45,
+                not_replayed: Some(40),
                 ..Default::default()
             });
         });
@@ -527,7 +529,8 @@ fn external_topic_deletion_is_reported() {
             panic!("expected Kafka to be reachable")
         };
         change(&mut object, kafka);
-        plan(&object, &observed).loss
+        let recording = plan(&object, &observed).recording;
+        recording.map(|recording| recording.missing_messages())
     };
     let recreated = |_: &mut ShareGroupDLQ, kafka: &mut KafkaState| {
         kafka.topic = TopicLookup::Found(Topic {
@@ -535,23 +538,15 @@ fn external_topic_deletion_is_reported() {
             ..topic()
         });
     };
-    assert_eq!(topic_loss(|_, _| {}), None);
-    assert!(
-        topic_loss(recreated).is_some_and(|loss| loss.message.contains("about 40 dead letters"))
-    );
-    assert!(topic_loss(|_, kafka| missing(kafka)).is_some());
-    let empty = topic_loss(|object, kafka| {
-        missing(kafka);
-        object.status.get_or_insert_default().backlog = Some(Backlog::default());
-    });
-    assert!(empty.is_some_and(|loss| loss.reason == "TopicDeleted"
-        && loss.message.contains("written since then are lost")));
+    assert_eq!(lost(|_, _| {}), Some(0));
+    assert_eq!(lost(recreated), Some(40));
+    assert_eq!(lost(|_, kafka| missing(kafka)), Some(40));
     let accepted = |object: &mut ShareGroupDLQ, kafka: &mut KafkaState| {
         missing(kafka);
         Arc::make_mut(&mut kafka.cluster).id = "c2".into();
         object.metadata.annotations = Some([(ACCEPT_CLUSTER.to_owned(), "c2".to_owned())].into());
     };
-    assert_eq!(topic_loss(accepted), None, "it is another cluster's topic");
+    assert_eq!(lost(accepted), Some(0), "it is another cluster's topic");
 }
 
 #[test]

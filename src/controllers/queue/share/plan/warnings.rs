@@ -2,13 +2,13 @@
 //! user.
 
 use super::{Reason, Warning, cycle, defaults, limits, losses, replicas};
-use crate::api::{Backlog, DeletionPolicy, ShareGroupDLQ};
+use crate::api::{Backlog, DeletionPolicy, Recording, ShareGroupDLQ};
 use crate::connect::strimzi::client::KafkaTopicLookup;
 use crate::controllers::queue::common::plan::identity::{
     ledger_hidden, ledger_lost, ledger_unreadable,
 };
 use crate::controllers::queue::common::plan::{
-    durability, expiry, masks, replayable, schemas, stuck_fields, uncounted,
+    durability, expiry, masks, recording, replayable, schemas, stuck_fields, uncounted,
 };
 use crate::controllers::queue::share::observe::related_objects::Relation;
 use crate::controllers::queue::share::observe::snapshot::{KafkaState, ShareQueueObservation};
@@ -26,6 +26,7 @@ pub fn collect(
     kafka: &KafkaState,
     verdict: &Verdict,
     backlog: Option<&Backlog>,
+    recording: Option<&Recording>,
 ) -> Vec<Warning> {
     let has_copies = defaults::has_copies(object, observed, kafka);
     let warnings = [
@@ -65,6 +66,7 @@ pub fn collect(
         masks::unused(&observed.schemas),
         limits::size_below_source(has_copies, kafka),
         backlog.and_then(|backlog| expiry::messages_lost(object, backlog)),
+        recording::warning(object, recording),
         uncounted::failing(&kafka.state()),
         backlog.and_then(|backlog| uncounted::expired(&kafka.state(), backlog)),
         stuck_fields::warning(

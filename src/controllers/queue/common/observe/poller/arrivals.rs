@@ -1,11 +1,12 @@
 //! Polls the end offsets of the dead-letter topics, so that a queue is reconciled between resyncs
-//! when messages fail.
+//! when messages fail, or a partition is truncated or has no leader.
 
 use super::Poller;
+use crate::api::LogEnd;
 use crate::controllers::context::Context;
 use crate::controllers::queue_cache::QueueKey;
-use crate::kafka::admin::OffsetSpec;
-use crate::kafka::{Span, TopicPartition};
+use crate::kafka::TopicPartition;
+use crate::kafka::admin::{AdminError, ListedOffset, OffsetSpec};
 use std::collections::{BTreeMap, HashMap};
 use tokio::time::{Duration, Instant, sleep};
 
@@ -22,15 +23,15 @@ const MAX_RECONCILES_PER_POLL: usize = 20;
 
 /// The ends of a dead-letter topic, as the queue's last reconcile saw them.
 pub struct LastEnds {
-    ends: Vec<(TopicPartition, i64)>,
+    ends: Vec<(TopicPartition, LogEnd)>,
     at: Instant,
 }
 
 impl LastEnds {
-    pub fn new(topic: &str, spans: &[Span]) -> Self {
-        let end = |span: &Span| (TopicPartition::new(topic, span.partition), span.until);
+    pub fn new(topic: &str, ends: &[LogEnd]) -> Self {
+        let end = |end: &LogEnd| (TopicPartition::new(topic, end.partition), *end);
         Self {
-            ends: spans.iter().map(end).collect(),
+            ends: ends.iter().map(end).collect(),
             at: Instant::now(),
         }
     }
@@ -38,7 +39,7 @@ impl LastEnds {
 
 type Queues = HashMap<QueueKey, LastEnds>;
 
-/// Waits for one interval, and then enqueues the queues whose topic has grown.
+/// Waits for one interval, and then enqueues the queues whose topic has changed.
 pub async fn poll_once(context: &Context, poller: &Poller) {
     let resync = context.config.resync();
     let interval = (resync / POLLS_PER_RESYNC)
@@ -65,26 +66,36 @@ pub async fn poll_once(context: &Context, poller: &Poller) {
         Ok(positions) => {
             let ends = positions
                 .into_iter()
-                .filter_map(|(partition, end)| Some((partition, end.ok()?.offset)));
+                .filter_map(|(partition, end)| Some((partition, end.ok()?)));
             for queue in take_outdated(queues, &ends.collect()) {
                 context.queues.enqueue(&queue);
             }
         }
         Err(error) => {
             // The next resync reports the error if it persists, and otherwise records the queues
-            // again.
+            // again. Polls go on during an outage, because a partition may come back truncated.
             tracing::debug!(%error, "cannot poll the dead-letter topics");
-            queues.clear();
+            if !matches!(error, AdminError::Unreachable { .. } | AdminError::Slow(_)) {
+                queues.clear();
+            }
         }
     }
 }
 
-/// Removes the queues whose topic has grown, until a reconcile records them again. The ones that
+/// Removes the queues whose topic has changed, until a reconcile records them again. The ones that
 /// have waited longest come first, so that a constant stream of failures does not hide a new one.
-fn take_outdated(queues: &mut Queues, ends: &BTreeMap<TopicPartition, i64>) -> Vec<QueueKey> {
-    let has_grown = |(partition, seen): &(TopicPartition, i64)| ends.get(partition) > Some(seen);
+fn take_outdated(
+    queues: &mut Queues,
+    ends: &BTreeMap<TopicPartition, ListedOffset>,
+) -> Vec<QueueKey> {
+    let has_changed = |(partition, seen): &(TopicPartition, LogEnd)| {
+        ends.get(partition).is_none_or(|end| {
+            let may_be_refilled = seen.offset > 0 && end.leader_epoch != seen.leader_epoch;
+            end.offset != seen.offset || may_be_refilled
+        })
+    };
     let mut changed: Vec<_> = queues.iter().collect();
-    changed.retain(|(_, observed)| observed.ends.iter().any(has_grown));
+    changed.retain(|(_, observed)| observed.ends.iter().any(has_changed));
     changed.sort_by_key(|(_, observed)| observed.at);
     changed.truncate(MAX_RECONCILES_PER_POLL);
 
@@ -107,14 +118,26 @@ mod tests {
             (
                 QueueKey::new(Default::default(), "shop", &index.to_string()),
                 LastEnds {
-                    ends: vec![(partition(index), 5)],
+                    ends: vec![(
+                        partition(index),
+                        LogEnd {
+                            partition: 0,
+                            offset: 5,
+                            leader_epoch: None,
+                        },
+                    )],
                     at: start + Duration::from_secs(index),
                 },
             )
         };
         let mut queues: Queues = (0..24).map(queue).collect();
+        let end = |offset| ListedOffset {
+            offset,
+            timestamp: -1,
+            leader_epoch: None,
+        };
         let ends = (0..24)
-            .map(|index| (partition(index), if index == 0 { 5 } else { 6 }))
+            .map(|index| (partition(index), end(if index == 0 { 5 } else { 6 })))
             .collect();
         let mut poll = || {
             take_outdated(&mut queues, &ends)
