@@ -1,8 +1,10 @@
 //! Kafka Streams, failing on its input topic and behind a repartition topic.
 
-use super::incident::{FAILED, FAST_COMMITS, Incident, fast_queue};
-use super::problem;
+use super::history::until_unconfirmed;
+use super::incident::{FAILED, FAST_COMMITS, Incident, fast_queue, order_record};
+use super::{assert_blockers, problem};
 use crate::support::GroupScenario;
+use crate::support::frameworks::JavaApplication;
 use crate::support::until;
 use redrive::api::SettlementStrength::NoFailureSeen;
 use serde_json::json;
@@ -35,6 +37,48 @@ async fn group_with_the_streams_protocol() {
     .await;
     let preview = incident.resolve(fast_queue("Streams"), NoFailureSeen).await;
     assert_eq!(json!(preview.targets[0].groups[0].type_), "Streams");
+    assert_eq!(preview.targets[0].live_consumers, 1);
+}
+
+#[tokio::test]
+async fn message_that_a_restarted_streams_member_has_processed_is_not_sent() {
+    let name = "fw-streams-dies";
+    let scenario = GroupScenario::start(name).await;
+    let base = &scenario.base;
+    // This handler writes the dead letter, and ends the instance before it commits.
+    let handler = "org.apache.kafka.streams.errors.LogAndFailProcessingExceptionHandler";
+    let bootstrap = base.kafka.direct();
+    let settings = [
+        ("bootstrap", bootstrap.as_str()),
+        ("topic", name),
+        ("group", &scenario.group),
+        ("deadLetterTopic", &scenario.dead_letter_topic),
+        ("protocol", "streams"),
+        ("handler", handler),
+        FAST_COMMITS,
+    ];
+    let application = JavaApplication::deploy("streams", name, &settings);
+    let produce = |id| {
+        let request = json!({"topic": name, "records": [order_record(id, None)]});
+        base.clients.request("produce", request)
+    };
+    produce(0).await;
+    scenario.until_committed().await;
+    scenario.apply_queue(fast_queue("Streams")).await;
+    produce(1).await;
+    scenario.until_open(1).await;
+    application.stop();
+    assert_blockers(
+        &scenario.preview("stopped", json!({})).await,
+        &["NotCommitted"],
+    );
+
+    application.fix();
+    application.restart();
+    scenario.until_committed().await;
+    scenario.replay("all", json!({}), "NothingSelected").await;
+    until_unconfirmed(&scenario, 1).await;
+    assert_eq!(application.processed(), [0, 1]);
 }
 
 #[tokio::test]

@@ -48,6 +48,7 @@ fn client_messages_match_kafka_schemas() {
         jar.check::<ProduceRequest>(),
         jar.check::<SaslAuthenticateRequest>(),
         jar.check::<ShareGroupDescribeRequest>(),
+        jar.check::<StreamsGroupDescribeRequest>(),
     ]);
     let source = include_str!("../../crates/kafka/src/connection/call.rs");
     let pattern = Regex::new("([A-Za-z]+)Request => ").expect("a valid pattern");

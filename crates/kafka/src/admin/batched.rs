@@ -297,8 +297,8 @@ impl Admin {
 
     /// Returns the groups of any kind, including empty ones, that have offsets in or members
     /// reading one of the topics. Groups that the principal may not describe are omitted. Only
-    /// offsets, not members, are visible for streams groups and for groups with a member that reads
-    /// a topic the principal may not describe.
+    /// offsets, not members, are visible for groups with a member that reads a topic the
+    /// principal may not describe.
     pub async fn readers(&self, topics: &BTreeSet<String>) -> Result<Vec<Reader>, AdminError> {
         let call = async |admin: Admin, requests: Vec<BTreeSet<String>>| match admin
             .bulk_readers(&requests)

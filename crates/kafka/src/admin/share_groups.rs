@@ -7,6 +7,7 @@ mod listing;
 mod members;
 mod offsets;
 mod readers;
+mod streams;
 
 pub use group::{Member, ShareGroup};
 pub use listing::{GroupKind, GroupListing};

@@ -91,6 +91,7 @@ calls! {
     ListGroups: ListGroupsRequest => ListGroupsResponse, from 4 to 5;
     DescribeGroups: DescribeGroupsRequest => DescribeGroupsResponse, from 5 to 6;
     ConsumerGroupDescribe: ConsumerGroupDescribeRequest => ConsumerGroupDescribeResponse, from 0 to 1;
+    StreamsGroupDescribe: StreamsGroupDescribeRequest => StreamsGroupDescribeResponse, from 0 to 0;
     ShareGroupDescribe: ShareGroupDescribeRequest => ShareGroupDescribeResponse, from 1 to 1;
     OffsetFetch: OffsetFetchRequest => OffsetFetchResponse, from 8 to 9;
     Fetch: FetchRequest => FetchResponse, from 13 to 18;
@@ -240,6 +241,7 @@ mod tests {
             try_all::<DescribeGroupsRequest>(&bytes);
             try_all::<ConsumerGroupDescribeRequest>(&bytes);
             try_all::<ShareGroupDescribeRequest>(&bytes);
+            try_all::<StreamsGroupDescribeRequest>(&bytes);
             try_all::<OffsetFetchRequest>(&bytes);
             try_all::<FetchRequest>(&bytes);
         }

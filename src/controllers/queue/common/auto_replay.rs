@@ -162,8 +162,7 @@ async fn has_members(admin: &Admin, kind: QueueKind, id: &str) -> Result<bool, A
     let Some(group_kind) = admin.group_kind(id).await? else {
         return Ok(false);
     };
-    // The members of a streams group cannot be counted. Without any, the first step stops the
-    // replay.
+    // ACLs can hide the members of a streams group. Without any, the first step stops the replay.
     Ok(admin.group_size(id, group_kind).await? != Some(0))
 }
 

@@ -106,7 +106,8 @@ async fn consumer_group(
     {
         let progress = committed.get(at).copied().map(Progress::committed);
         let members = Vec::from_iter(owners.remove(at));
-        let is_revoked = members.is_empty() && kind == GroupKind::Consumer;
+        let is_revoked =
+            members.is_empty() && matches!(kind, GroupKind::Consumer | GroupKind::Streams);
         samples.insert(
             at.clone(),
             PartitionSample {

@@ -27,6 +27,8 @@ pub struct GroupInfo {
     /// The partitions that a consumer group's members are assigned. They are read only if a target
     /// partition has no commit.
     pub assigned: BTreeSet<TopicPartition>,
+    /// Set for a streams group whose members Kafka does not show.
+    pub hides_members: bool,
 }
 
 impl GroupInfo {
@@ -144,6 +146,9 @@ pub async fn observe(
             {
                 group.assigned = admin.partition_owners(&name).await?.into_keys().collect();
             }
+        }
+        if group.kind == Some(GroupKind::Streams) {
+            group.hides_members = admin.group_size(&name, GroupKind::Streams).await?.is_none();
         }
         groups.insert(name, group);
     }

@@ -38,12 +38,12 @@ pub(super) struct Members {
 
 /// Omits groups that no longer exist. Kafka also denies a group if the principal may not describe a
 /// topic that a member reads.
-type ByGroup = BTreeMap<String, Result<Members, AdminError>>;
+pub(super) type ByGroup = BTreeMap<String, Result<Members, AdminError>>;
 
 impl Admin {
     /// Counts a group's members, which is 0 if it does not exist. Returns `None` for unsupported
-    /// types, such as streams groups. A consumer group is found even if it has changed its protocol
-    /// since `kind` was read.
+    /// types, and for a streams group whose members Kafka does not show. A consumer group is found
+    /// even if it has changed its protocol since `kind` was read.
     pub async fn group_size(
         &self,
         group: &str,
@@ -54,11 +54,18 @@ impl Admin {
                 .share_members(&[group.to_owned()].into(), self.deadline())
                 .await?
                 .remove(group),
-            GroupKind::Consumer | GroupKind::Classic => self
-                .consumer_group(group)
-                .await?
-                .map(|(_, members)| members),
-            GroupKind::Streams | GroupKind::Other => return Ok(None),
+            GroupKind::Consumer | GroupKind::Classic | GroupKind::Streams => {
+                match self.consumer_group(group).await? {
+                    // Kafka asks for Describe on all of its internal topics, which a replay does
+                    // not need otherwise.
+                    Some((GroupKind::Streams, Err(error))) if error.is_not_authorized() => {
+                        return Ok(None);
+                    }
+                    None if kind == GroupKind::Streams => return Ok(None),
+                    found => found.map(|(_, members)| members),
+                }
+            }
+            GroupKind::Other => return Ok(None),
         };
         Ok(Some(
             members.transpose()?.map_or(0, |members| members.count),
@@ -66,7 +73,7 @@ impl Admin {
     }
 
     /// Returns the ID of the member that reads each partition. Kafka reports none during a
-    /// rebalance, for a streams group, or if a member also reads a topic that ACLs hide.
+    /// rebalance, or if a member also reads a topic that ACLs hide.
     pub async fn partition_owners(
         &self,
         group: &str,
@@ -75,7 +82,7 @@ impl Admin {
     }
 
     /// Like [`Self::partition_owners`], with the group's type. That is `Other` unless it is a
-    /// classic or consumer group.
+    /// classic, consumer or streams group.
     pub async fn kind_and_owners(
         &self,
         group: &str,
@@ -83,12 +90,16 @@ impl Admin {
         match self.consumer_group(group).await? {
             None => Ok((GroupKind::Other, BTreeMap::new())),
             Some((kind, Err(error))) if error.is_not_authorized() => Ok((kind, BTreeMap::new())),
+            Some((kind @ GroupKind::Streams, members)) => Ok((
+                kind,
+                self.without_missing_partitions(members?.owners).await?,
+            )),
             Some((kind, members)) => Ok((kind, members?.owners)),
         }
     }
 
-    /// Returns `None` if the group does not exist. It lists all groups only if this is no classic
-    /// or consumer group.
+    /// Returns `None` if the group does not exist. It lists all groups only if this is no classic,
+    /// consumer or streams group.
     pub async fn group_kind(&self, group: &str) -> Result<Option<GroupKind>, AdminError> {
         if let Some((kind, Ok(_))) = self.consumer_group(group).await? {
             return Ok(Some(kind));
@@ -101,23 +112,23 @@ impl Admin {
             .map(|listed| listed.kind))
     }
 
-    /// Describes a classic or consumer group, trying its last known type first. Each request finds
-    /// only groups of its own type, so an outdated type costs a request and never changes the
-    /// result.
+    /// Describes a classic, consumer or streams group, trying its last known type first. Each
+    /// request finds only groups of its own type, so an outdated type costs a request and never
+    /// changes the result.
     async fn consumer_group(
         &self,
         group: &str,
     ) -> Result<Option<(GroupKind, Result<Members, AdminError>)>, AdminError> {
-        let mut kinds = [GroupKind::Classic, GroupKind::Consumer];
-        if self.group_kinds.lock().get(group) == Some(&GroupKind::Consumer) {
-            kinds.reverse();
-        }
+        let mut kinds = [GroupKind::Classic, GroupKind::Consumer, GroupKind::Streams];
+        let last_known = self.group_kinds.lock().get(group).copied();
+        kinds.sort_by_key(|kind| Some(*kind) != last_known);
 
         let groups = BTreeSet::from([group.to_owned()]);
         let deadline = self.deadline();
         for kind in kinds {
             let described = match kind {
                 GroupKind::Consumer => self.consumer_members(&groups, deadline).await,
+                GroupKind::Streams => self.streams_members(&groups, deadline).await,
                 _ => self.classic_members(&groups, deadline).await,
             };
             match described.map(|mut described| described.remove(group)) {
@@ -217,15 +228,15 @@ impl Admin {
     }
 }
 
-/// Whether the brokers predate the consumer protocol (KIP-848), or have it turned off.
-fn lacks_protocol(error: &AdminError) -> bool {
+/// Whether the brokers predate the consumer or streams protocol, or have it turned off.
+pub(super) fn lacks_protocol(error: &AdminError) -> bool {
     error.is_unsupported()
         || error
             .broker_error()
             .is_some_and(|error| error.code == ResponseError::UnsupportedVersion.code())
 }
 
-fn existing_groups<G>(
+pub(super) fn existing_groups<G>(
     described: BTreeMap<String, Result<G, BrokerError>>,
     read: impl Fn(G) -> Members,
 ) -> ByGroup {

@@ -38,18 +38,21 @@ impl Admin {
         let share = ids_of_kinds(&[GroupKind::Share]);
         let consumer = ids_of_kinds(&[GroupKind::Consumer]);
         let classic = ids_of_kinds(&[GroupKind::Classic]);
+        let streams = ids_of_kinds(&[GroupKind::Streams]);
         let committing =
             ids_of_kinds(&[GroupKind::Consumer, GroupKind::Classic, GroupKind::Streams]);
         let (
             share_members,
             consumer_members,
             classic_members,
+            streams_members,
             share_offset_topics,
             committed_offset_topics,
         ) = futures::try_join!(
             self.share_members(&share, deadline),
             self.consumer_members(&consumer, deadline),
             self.classic_members(&classic, deadline),
+            self.streams_members(&streams, deadline),
             self.share_offset_topics(&share),
             self.committed_offset_topics(&committing, deadline),
         )?;
@@ -57,7 +60,8 @@ impl Admin {
             share_members
                 .into_iter()
                 .chain(consumer_members)
-                .chain(classic_members),
+                .chain(classic_members)
+                .chain(streams_members),
         )?;
         let offset_topics = drop_unauthorized(
             share_offset_topics

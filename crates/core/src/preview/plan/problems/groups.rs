@@ -8,7 +8,6 @@ use crate::api::{
     Partitioning, PreviewTarget, ProblemKind, Remedy, SpecField, Strategy, Target, clip,
 };
 use crate::kafka::TopicPartition;
-use crate::kafka::share_groups::GroupKind;
 use crate::preview::observe::{GroupInfo, dead_letter_topic_of};
 use crate::preview::plan::input::target_topic;
 use crate::queue::loss::LossCause;
@@ -361,12 +360,11 @@ pub(super) fn no_live_consumers(input: &RuleInput<'_>) -> Vec<Finding> {
     let Some(group) = input.settling_group else {
         return Vec::new();
     };
-    // Redrive cannot count the members of a streams group.
     if input
         .observed
         .groups
         .get(group)
-        .is_some_and(|info| info.kind == Some(GroupKind::Streams))
+        .is_some_and(|info| info.hides_members)
     {
         return Vec::new();
     }

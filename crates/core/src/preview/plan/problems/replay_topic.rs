@@ -4,7 +4,6 @@
 use super::messages::{for_target, is_describe_denied};
 use super::rule::{Finding, RuleInput};
 use crate::api::{PreviewTarget, ProblemKind, Remedy, ReplayTopic};
-use crate::kafka::admin::share_groups::GroupKind;
 use crate::queue::routing::TopicTraits;
 use serde_json::json;
 
@@ -50,10 +49,12 @@ fn obstacle(input: &RuleInput<'_>, target: &PreviewTarget) -> Option<(ProblemKin
         let cause = format!("the replay topic {name} does not exist. {remedy}");
         return Some((ProblemKind::ReplayTopicMissing, cause));
     }
-    // Offsets alone may be left from a version of the application that read the topic. Only a
-    // streams group has no other evidence.
-    let is_read = match input.observed.groups.get(group).and_then(|info| info.kind) {
-        Some(GroupKind::Streams) => target.groups.iter().any(|reader| reader.group_id == group),
+    // Offsets alone may be left from a version of the application that read the topic. They
+    // count only if the members are hidden.
+    let is_read = match input.observed.groups.get(group) {
+        Some(info) if info.hides_members => {
+            target.groups.iter().any(|reader| reader.group_id == group)
+        }
         _ => target.live_consumers > 0,
     };
     let cause = format!(
