@@ -4,7 +4,15 @@
 use crate::plugin::user::User;
 use crate::support::{GroupScenario, Python, free_port, until};
 use base64::{Engine, prelude::BASE64_STANDARD};
-use serde_json::json;
+use serde_json::{Value, json};
+
+fn queue(registry_url: &str) -> Value {
+    json!({
+        "format": "Custom", "custom": {}, "findOriginals": true, "gracePeriodSeconds": 1,
+        "replayTopic": {"name": "{topic}.replay"},
+        "payload": {"schemaRegistry": {"url": registry_url}},
+    })
+}
 
 async fn start(name: &str, mode: &str) -> (GroupScenario, Python, User) {
     let scenario = GroupScenario::start(name).await;
@@ -20,12 +28,9 @@ async fn start(name: &str, mode: &str) -> (GroupScenario, Python, User) {
         &[&servers, name, &port, mode],
     );
     service.until_line("failed").await;
-    let queue = json!({
-        "format": "Custom", "custom": {}, "findOriginals": true, "gracePeriodSeconds": 1,
-        "replayTopic": {"name": "{topic}.replay"},
-        "payload": {"schemaRegistry": {"url": format!("http://127.0.0.1:{port}")}},
-    });
-    scenario.apply_queue(queue).await;
+    scenario
+        .apply_queue(queue(&format!("http://127.0.0.1:{port}")))
+        .await;
     scenario.until_open(1).await;
     scenario.until_committed().await;
     (scenario, service, User::in_namespace(name).await)
@@ -65,6 +70,22 @@ async fn encrypted_record_is_replayed_only_to_its_source() {
     )
     .await;
     assert_ne!(received[1], "CH93");
+}
+
+#[tokio::test]
+async fn encryption_is_found_under_any_subject_and_an_outage_does_not_hide_it() {
+    let (scenario, service, user) = start("sj-context", "associated").await;
+    let replay = "replay sj-context --yes";
+    user.expect_output(replay, 4, &["cannot decrypt 1 message"])
+        .await;
+
+    let unreachable = format!("http://127.0.0.1:{}", free_port());
+    scenario.apply_queue(queue(&unreachable)).await;
+    user.expect_output(replay, 4, &["schemas of sj-context were not checked"])
+        .await;
+
+    user.run(&format!("{replay} --to-source"), 0).await;
+    assert_eq!(service.lines("received "), ["CH93"]);
 }
 
 #[tokio::test]

@@ -1,10 +1,10 @@
 """A service with Confluent's Avro deserializer, which derives the subject from the topic.
 
-Usage: encrypting_service.py BOOTSTRAP_SERVERS NAME PORT encrypted|clear
+Usage: encrypting_service.py BOOTSTRAP_SERVERS NAME PORT encrypted|associated|clear
 
 It produces one payment to the topic NAME, fails on it once, and prints each IBAN that it receives after that. It also
 reads NAME.replay. Open registries store neither rules nor keys, so it uses the library's own registry in memory, and
-serves its subjects on PORT.
+serves its subjects on PORT. With `associated`, it serves the subject in the context of a cluster.
 """
 
 import json
@@ -34,13 +34,14 @@ RULE = {
 SCHEMA = {
     "schema": json.dumps({"type": "record", "name": "Payment", "fields": FIELDS}),
     "schemaType": "AVRO",
-    "ruleSet": {"domainRules": [RULE] if MODE == "encrypted" else []},
+    "ruleSet": {"domainRules": [] if MODE == "clear" else [RULE]},
 }
+SUBJECT = f":.lkc-1:{NAME}-value" if MODE == "associated" else f"{NAME}-value"
 RESOURCES = {
     "/schemas/types": ["AVRO"],
     "/schemas/ids/1": SCHEMA,
-    f"/subjects/{NAME}-value/versions": [1],
-    f"/subjects/{NAME}-value/versions/1": SCHEMA,
+    f"/subjects/{SUBJECT}/versions": [1],
+    f"/subjects/{SUBJECT}/versions/1": SCHEMA,
 }
 
 

@@ -22,6 +22,7 @@ pub(crate) use decoded::Body;
 pub use decoded::{Decoded, Format, Note};
 pub use error::{DecodeError, Defect, Limit};
 use framing::Frame;
+pub use framing::named_schema;
 pub(crate) use json::{Comparison, line_and_column, parse as parse_json, plain_length};
 pub use limits::{MAX_BYTES, MAX_DEPTH, MAX_ITEMS, MAX_TEXT_BYTES};
 pub use message::{DecodedMessage, to_hex};

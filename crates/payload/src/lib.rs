@@ -25,7 +25,7 @@ mod value;
 
 pub use decode::{
     DecodeError, Decoded, DecodedMessage, Decoder, Defect, Encoding, Format, Header, IdType, Limit,
-    MAX_BYTES, MAX_DEPTH, MAX_ITEMS, MAX_TEXT_BYTES, Note, Part, Settings, to_hex,
+    MAX_BYTES, MAX_DEPTH, MAX_ITEMS, MAX_TEXT_BYTES, Note, Part, Settings, named_schema, to_hex,
 };
 pub use filter::{Column, EvalError, Filter, FilterError, Outcome, Reads};
 pub use mask::{HIDDEN, Mask, MaskedRecord, Masks, Pattern};

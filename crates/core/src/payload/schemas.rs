@@ -20,7 +20,7 @@ use self::registry::RegistryClient;
 use crate::api::{self, PayloadSpec, QueueResource, RecordPart};
 use crate::kafka::record::{Headers, Record};
 use futures::future::BoxFuture;
-use futures::{FutureExt, StreamExt, stream};
+use futures::{FutureExt, StreamExt, TryStreamExt, stream};
 use redrive_payload::{Decoder, IdType, Part, Schema, SchemaError, SchemaId, Schemas, Settings};
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
@@ -152,23 +152,54 @@ impl Payloads {
         source: &str,
         target: &str,
     ) -> Result<SubjectFit, PayloadError> {
-        let Some(loader) = &self.0 else {
+        let Some(registry) = self.registry().await? else {
             return Ok(SubjectFit::NoRegistry);
         };
-        let Some(spec) = &loader.spec.schema_registry else {
-            return Ok(SubjectFit::NoRegistry);
-        };
-        let registry = loader
-            .registry
-            .get_or_try_init(|| {
-                loader
-                    .store
-                    .registry(&loader.namespace, &loader.kafka, spec)
-            })
-            .await?;
         registry
             .subject_fit(source, target, Instant::now() + BATCH_TIMEOUT)
             .await
+    }
+
+    /// Returns those of the schemas that encrypt data. Without a registry, none is known to.
+    pub async fn encrypting(
+        &self,
+        subject: &str,
+        ids: Vec<SchemaId>,
+    ) -> Result<Vec<SchemaId>, PayloadError> {
+        let Some(registry) = self.registry().await? else {
+            return Ok(Vec::new());
+        };
+        let deadline = Instant::now() + BATCH_TIMEOUT;
+        let check = |id| async move {
+            let encrypts = registry.encrypts(id, subject, deadline).await?;
+            Ok::<_, PayloadError>(encrypts.then_some(id))
+        };
+        let checks = stream::iter(ids)
+            .map(check)
+            .buffered(MAX_CONCURRENT_LOOKUPS);
+        let found: Vec<_> = checks.try_collect().await?;
+        Ok(found.into_iter().flatten().collect())
+    }
+
+    pub fn has_registry(&self) -> bool {
+        self.0
+            .as_ref()
+            .is_some_and(|loader| loader.spec.schema_registry.is_some())
+    }
+
+    async fn registry(&self) -> Result<Option<&RegistryClient>, PayloadError> {
+        let Some(loader) = &self.0 else {
+            return Ok(None);
+        };
+        let Some(spec) = &loader.spec.schema_registry else {
+            return Ok(None);
+        };
+        let connect = || {
+            loader
+                .store
+                .registry(&loader.namespace, &loader.kafka, spec)
+        };
+        Ok(Some(loader.registry.get_or_try_init(connect).await?))
     }
 
     /// Returns a decoder with the schemas that could be loaded, and the first failure.

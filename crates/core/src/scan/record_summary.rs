@@ -6,6 +6,7 @@ use crate::kafka::record::{Compressed, Record};
 use crate::message::resolve::RecordInfo;
 use crate::payload::prepare::TargetLimits;
 use crate::scan::edit_trial::KeptOriginal;
+use redrive_payload::{Part, SchemaId, named_schema};
 
 #[derive(Clone, Copy)]
 pub struct RecordSummary {
@@ -16,10 +17,16 @@ pub struct RecordSummary {
     pub hashes: Option<[u32; 3]>,
     /// Set if the record itself is kept, so that an edit can be tried on it.
     pub kept: Option<KeptOriginal>,
-    /// Whether it seems to name a schema as Confluent's serializers do.
-    pub has_schema_id: bool,
+    pub schemas: NamedSchemas,
     /// The compressed size, computed only if the record may not fit uncompressed.
     compressed: Option<usize>,
+}
+
+/// The schemas that a record seems to name as Confluent's serializers do.
+#[derive(Clone, Copy, Default)]
+pub struct NamedSchemas {
+    pub key: Option<SchemaId>,
+    pub value: Option<SchemaId>,
 }
 
 /// Selects the expensive parts of a summary that are worth computing.
@@ -50,7 +57,7 @@ impl RecordSummary {
             miss,
             hashes,
             kept: None,
-            has_schema_id: has_schema_id(record),
+            schemas: NamedSchemas::of(record),
             compressed,
         }
     }
@@ -65,9 +72,19 @@ impl RecordSummary {
     }
 }
 
-fn has_schema_id(record: &Record) -> bool {
-    matches!(record.value.as_deref(), Some([0, _, _, _, _, ..]))
-        || record.header("__value_schema_id").is_some()
+impl NamedSchemas {
+    fn of(record: &Record) -> Self {
+        let headers = record
+            .headers
+            .iter()
+            .map(|header| (header.key, header.value));
+        let headers = Vec::from_iter(headers.filter(|(name, _)| name.ends_with(b"_schema_id")));
+        let named = |part, bytes: Option<&[u8]>| named_schema(part, bytes?, &headers);
+        Self {
+            key: named(Part::Key, record.key.as_deref()),
+            value: named(Part::Value, record.value.as_deref()),
+        }
+    }
 }
 
 fn compressed_size(record: &Record, max_bytes: usize) -> Option<usize> {

@@ -16,6 +16,7 @@ pub use self::skipped::Skipped;
 use super::added_partitions::{AddedPartitions, HashedKey};
 use super::newer_records::{Keyed, KeyedMessages, first_offset};
 use super::ranges;
+use super::record_summary::NamedSchemas;
 use super::republished::Republished;
 use super::select::Filter;
 use super::select::misses::Misses;
@@ -31,10 +32,13 @@ use crate::message::resolve::{KeyDigest, PayloadSource};
 use crate::message::{Message, State};
 use crate::pace::locks::DeliveryTimes;
 use crate::scan::edit_trial::EditResult;
+use redrive_payload::SchemaId;
 use std::collections::BTreeMap;
 
 /// The number of sample messages in a preview.
 const MAX_SAMPLES: usize = 20;
+/// Binary data can look like any schema ID.
+const MAX_SCHEMAS: usize = 256;
 
 /// What the scanner determined about the record of a selected message.
 #[derive(Default)]
@@ -56,7 +60,7 @@ pub struct Findings {
     /// The timestamp of the message or of its dead letter is impossible.
     pub implausible: bool,
     pub expires_soon: bool,
-    pub has_schema_id: bool,
+    pub schemas: NamedSchemas,
     pub too_large: bool,
     /// The context headers would be forwarded and exceed the size limit.
     pub context_too_large: bool,
@@ -201,7 +205,11 @@ pub struct RecordChecks {
     /// The highest offset of those messages in each partition that the group reads them from.
     pub last_uncommitted: BTreeMap<TopicPartition, i64>,
     pub aborted: PartitionSets,
+    /// The messages whose value names a schema.
     pub with_schema_id: PartitionSets,
+    /// The messages by the schemas of their keys and values, for up to [`MAX_SCHEMAS`] each.
+    pub by_key_schema: BTreeMap<SchemaId, PartitionSets>,
+    pub by_value_schema: BTreeMap<SchemaId, PartitionSets>,
     pub implausible: u64,
     pub expires_soon: u64,
 }
@@ -447,6 +455,16 @@ impl ScanResult {
                 }
             }
         }
+        for (id, by_schema) in [
+            (findings.schemas.key, &mut self.records.by_key_schema),
+            (findings.schemas.value, &mut self.records.by_value_schema),
+        ] {
+            if let Some(id) = id
+                && (by_schema.len() < MAX_SCHEMAS || by_schema.contains_key(&id))
+            {
+                insert(by_schema.entry(id).or_default(), dead_letter);
+            }
+        }
         if findings.not_committed {
             let record = message
                 .state
@@ -466,7 +484,10 @@ impl ScanResult {
             ),
             (findings.too_large, &mut self.records.too_large),
             (findings.keyless, &mut self.records.keyless),
-            (findings.has_schema_id, &mut self.records.with_schema_id),
+            (
+                findings.schemas.value.is_some(),
+                &mut self.records.with_schema_id,
+            ),
             (findings.aborted, &mut self.records.aborted),
             (findings.not_committed, &mut self.records.not_committed),
             (findings.inexact, &mut self.payloads.inexact),

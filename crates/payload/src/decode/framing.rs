@@ -87,6 +87,18 @@ fn last_header<'a>(headers: &[Header<'a>], name: &str) -> Option<&'a [u8]> {
         .1
 }
 
+/// Returns the schema that a key or value seems to name, without decoding it.
+pub fn named_schema(part: Part, bytes: &[u8], headers: &[Header<'_>]) -> Option<SchemaId> {
+    // A key that is a plain 64-bit integer starts with a zero byte too.
+    let may_be_integer = part == Part::Key && bytes.len() == size_of::<u64>();
+    let frame = match from_headers(part, headers, IdType::Confluent) {
+        Some(frame) => frame,
+        None if may_be_integer => return None,
+        None => from_prefix(bytes, IdType::Confluent)?,
+    };
+    frame.has_plausible_id().then_some(frame.id)
+}
+
 pub fn from_headers<'a>(part: Part, headers: &[Header<'a>], id_type: IdType) -> Option<Frame<'a>> {
     let names = header_names(part);
     if let Some(header) = last_header(headers, names.confluent)

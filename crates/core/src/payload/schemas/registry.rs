@@ -282,6 +282,7 @@ impl RegistryClient {
                     text,
                     references,
                     encryption: Encryption::default(),
+                    encrypts: false,
                     unchecked_rules: Vec::new(),
                 }))
             }

@@ -5,14 +5,17 @@
 use crate::kafka::offset_set::PartitionSets;
 use crate::payload::schemas::{PayloadError, SubjectFit};
 use crate::queue::scope::Scope;
-use crate::scan::result::ScanResult;
+use crate::scan::result::{RecordChecks, ScanResult};
 use std::collections::BTreeMap;
 
-/// The selected messages of one source that name a schema, and go to another topic.
+/// The selected messages of one source that go to another topic.
 pub struct SubjectChange {
     pub source: String,
     pub target: String,
+    /// Those whose value names a schema. A binary key too often only seems to.
     pub dead_letters: PartitionSets,
+    /// Those whose own key or value schema has an encryption rule.
+    pub encrypted: Result<PartitionSets, PayloadError>,
     pub fit: Result<SubjectFit, PayloadError>,
 }
 
@@ -28,16 +31,58 @@ pub async fn observe(scope: &Scope<'_>, scan: &ScanResult) -> Vec<SubjectChange>
     let mut changes = Vec::new();
     for (source, dead_letters) in by_source {
         let target = scope.routing().target_of(&source).into_owned();
-        let dead_letters = dead_letters.intersection(&scan.records.with_schema_id);
-        if target != source && dead_letters.count() > 0 {
-            let fit = scope.payloads.subject_fit(&source, &target).await;
-            changes.push(SubjectChange {
-                source,
-                target,
-                dead_letters,
-                fit,
-            });
+        if target == source {
+            continue;
         }
+        let encrypted = encrypted(scope, &source, &dead_letters, &scan.records).await;
+        let dead_letters = dead_letters.intersection(&scan.records.with_schema_id);
+        let fit = if dead_letters.count() > 0 && encrypted.is_ok() {
+            scope.payloads.subject_fit(&source, &target).await
+        } else {
+            Ok(SubjectFit::Fits)
+        };
+        changes.push(SubjectChange {
+            source,
+            target,
+            dead_letters,
+            encrypted,
+            fit,
+        });
     }
     changes
+}
+
+async fn encrypted(
+    scope: &Scope<'_>,
+    source: &str,
+    selected: &PartitionSets,
+    records: &RecordChecks,
+) -> Result<PartitionSets, PayloadError> {
+    let mut unchecked = selected.intersection(&records.with_schema_id);
+    for dead_letters in records.by_value_schema.values() {
+        unchecked.subtract(dead_letters);
+    }
+    if unchecked.count() > 0 && scope.payloads.has_registry() {
+        return Err(PayloadError::TooManySchemas);
+    }
+
+    let mut encrypted = PartitionSets::new();
+    for (part, by_schema) in [
+        ("key", &records.by_key_schema),
+        ("value", &records.by_value_schema),
+    ] {
+        let is_used = |id: &_| selected.intersection(&by_schema[id]).count() > 0;
+        let ids = Vec::from_iter(by_schema.keys().copied().filter(is_used));
+        if ids.is_empty() {
+            continue;
+        }
+        for id in scope
+            .payloads
+            .encrypting(&format!("{source}-{part}"), ids)
+            .await?
+        {
+            encrypted.add(&selected.intersection(&by_schema[&id]));
+        }
+    }
+    Ok(encrypted)
 }

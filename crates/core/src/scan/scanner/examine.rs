@@ -137,7 +137,7 @@ impl Scanner<'_> {
             findings.implausible |= is_implausible(timestamp, sources.now);
             findings.expires_soon = is_source_known && limits.expires_soon(timestamp, sources.now);
         }
-        findings.has_schema_id = record.has_schema_id;
+        findings.schemas = record.schemas;
         if !resolution.replaced {
             findings.key = record.info.key;
         }

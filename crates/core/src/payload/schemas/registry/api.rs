@@ -148,6 +148,8 @@ pub struct Document {
     pub text: String,
     pub references: Vec<Reference>,
     pub encryption: Encryption,
+    /// Whether a rule encrypts some fields or the whole payload.
+    pub encrypts: bool,
     pub unchecked_rules: Vec<String>,
 }
 
@@ -207,8 +209,7 @@ pub struct ConfluentSchema {
 }
 
 impl ConfluentSchema {
-    /// Whether a rule encrypts some fields or the whole payload.
-    pub fn encrypts(&self) -> bool {
+    fn encrypts(&self) -> bool {
         let mut rules = self.rule_set["encodingRules"]
             .as_array()
             .into_iter()
@@ -266,6 +267,7 @@ impl From<ConfluentSchema> for Document {
             Some(_) => None,
         };
         let encryption = response.encryption();
+        let encrypts = response.encrypts();
         let unchecked_rules = response.unchecked_rules();
         let mut references = response.references.unwrap_or_default();
         qualify(&mut references, &response.subject.unwrap_or_default());
@@ -274,6 +276,7 @@ impl From<ConfluentSchema> for Document {
             text: response.schema,
             references,
             encryption,
+            encrypts,
             unchecked_rules,
         }
     }

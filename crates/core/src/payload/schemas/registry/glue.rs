@@ -51,6 +51,7 @@ fn interpret(status: StatusCode, body: &Bytes) -> Result<Option<Document>, Regis
             text: version.schema_definition,
             references: Vec::new(),
             encryption: Encryption::default(),
+            encrypts: false,
             unchecked_rules: Vec::new(),
         }));
     }

@@ -1,12 +1,11 @@
-//! Compares the subjects that are named after two topics.
+//! Asks what it means for records to arrive on another topic, whose subjects differ.
 
 use super::RegistryClient;
-use super::api::ConfluentSchema;
+use super::api::Api;
 use crate::payload::schemas::{PayloadError, RegistryError};
+use http::StatusCode;
+use redrive_payload::SchemaId;
 use tokio::time::{Instant, timeout_at};
-
-/// This many of a subject's latest versions are checked for encryption.
-const MAX_VERSIONS: usize = 20;
 
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum SubjectFit {
@@ -15,12 +14,37 @@ pub enum SubjectFit {
     Fits,
     /// Holds a subject that the target lacks.
     Missing(String),
-    /// A subject of the source encrypts data, with a key of its own.
-    Encrypted,
     NoRegistry,
 }
 
 impl RegistryClient {
+    /// Whether the schema has an encryption rule, under whichever subject it is registered.
+    pub async fn encrypts(
+        &self,
+        id: SchemaId,
+        subject: &str,
+        deadline: Instant,
+    ) -> Result<bool, PayloadError> {
+        // Only Confluent's API has rules.
+        if self.settings.glue.is_some() || self.api != Api::Confluent {
+            return Ok(false);
+        }
+        let Ok(Some(location)) = self.api.locate(id) else {
+            return Ok(false);
+        };
+        let document = timeout_at(deadline, self.fetch_for_subject(&location, subject)).await;
+        match document.unwrap_or(Err(RegistryError::TimedOut)) {
+            Ok(document) => Ok(document.is_some_and(|document| document.encrypts)),
+            // Registries before Confluent 8 have no GUIDs, so the bytes only look like one.
+            Err(RegistryError::UnexpectedResponse(StatusCode::NOT_FOUND))
+                if matches!(id, SchemaId::Guid(_)) =>
+            {
+                Ok(false)
+            }
+            Err(error) => Err(self.with_url(error)),
+        }
+    }
+
     pub async fn subject_fit(
         &self,
         source: &str,
@@ -41,36 +65,22 @@ impl RegistryClient {
         source: &str,
         target: &str,
     ) -> Result<SubjectFit, RegistryError> {
-        let mut fit = SubjectFit::Fits;
-        for part in ["key", "value"] {
-            let paths = self.version_paths(&format!("{source}-{part}")).await?;
-            for path in &paths {
-                if self
-                    .get_json::<ConfluentSchema>(path)
-                    .await?
-                    .is_some_and(|schema| schema.encrypts())
-                {
-                    return Ok(SubjectFit::Encrypted);
-                }
-            }
+        for part in ["value", "key"] {
             let subject = format!("{target}-{part}");
-            if !paths.is_empty() && self.version_paths(&subject).await?.is_empty() {
-                fit = SubjectFit::Missing(subject);
+            if self.has_subject(&format!("{source}-{part}")).await?
+                && !self.has_subject(&subject).await?
+            {
+                return Ok(SubjectFit::Missing(subject));
             }
         }
-        Ok(fit)
+        Ok(SubjectFit::Fits)
     }
 
-    async fn version_paths(&self, subject: &str) -> Result<Vec<String>, RegistryError> {
+    async fn has_subject(&self, subject: &str) -> Result<bool, RegistryError> {
         let Some(path) = self.api.subject_path(subject) else {
-            return Ok(Vec::new());
+            return Ok(false);
         };
-        let versions = self.get_json::<Vec<u32>>(&path).await?.unwrap_or_default();
-        Ok(versions
-            .iter()
-            .rev()
-            .take(MAX_VERSIONS)
-            .map(|version| format!("{path}/{version}"))
-            .collect())
+        let versions = self.get_json::<Vec<u32>>(&path).await?;
+        Ok(versions.is_some_and(|versions| !versions.is_empty()))
     }
 }
