@@ -64,6 +64,8 @@ pub async fn show(session: &Session, typed: &TypedName) -> Result<Exit, Failure>
     };
     live.clear()?;
     let all = unless_forbidden(all)?;
+    let are_replays_hidden = all.is_none();
+    let all = all.unwrap_or_default();
 
     let now = Timestamp::now();
     let open = match &result {
@@ -94,7 +96,7 @@ pub async fn show(session: &Session, typed: &TypedName) -> Result<Exit, Failure>
         .as_ref()
         .is_ok_and(|(answer, _)| answer.states_unknown);
     let groups = result.map(|(answer, _)| answer.groups);
-    let replays = queue.replays(all.as_deref().unwrap_or_default());
+    let replays = queue.replays(&all);
 
     let mut page = headline(&queue, &summary, are_states_unknown, now);
     page.colored(
@@ -131,7 +133,7 @@ pub async fn show(session: &Session, typed: &TypedName) -> Result<Exit, Failure>
         page.text(format!("Could not compare the messages. {failure}"));
     }
 
-    if all.is_none() {
+    if are_replays_hidden {
         page.text(REPLAYS_LEFT_OUT);
     } else if !replays.is_empty() {
         page.blank_line()
