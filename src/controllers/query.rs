@@ -15,6 +15,7 @@ use crate::controllers::runner::{Reconciler, Runner};
 use crate::controllers::supervisor::Supervised;
 use crate::kafka::admin::Admin;
 use crate::kafka::settings::ClusterState;
+use crate::kafka::task;
 use crate::runtime::apply_status;
 use futures::FutureExt;
 use kube::api::{ApiResource, DeleteParams, Object, Preconditions};
@@ -331,7 +332,7 @@ async fn read(
         queue.admin = Admin::connect(&queue.settings);
     }
     let last_count = LastCount::of(dlq);
-    query::answer(
+    let answer = query::answer(
         spec,
         recipient.as_ref(),
         &queue,
@@ -339,8 +340,9 @@ async fn read(
         &last_count,
         cache,
         &context.edit_key,
-    )
-    .await
+    );
+    // The requester's columns and searches decide how long each message takes.
+    task::without_delaying_others(Box::pin(answer)).await
 }
 
 /// Resolves the queue even if it is not Ready, because a broken queue is the one that users want to

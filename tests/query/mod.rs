@@ -4,6 +4,7 @@ pub mod confidentiality;
 mod history;
 mod lifecycle;
 mod lists;
+mod slow_expressions;
 
 use crate::support::{Scenario, WAIT_TIMEOUT, base64};
 use kube::runtime::wait::await_condition;

@@ -8,7 +8,7 @@ use crate::kafka::reader::ReadError;
 use crate::ledger::LedgerError;
 use crate::payload::edit::InvalidEdit;
 use crate::payload::schemas::PayloadError;
-use redrive_payload::{FilterError, SearchError};
+use redrive_payload::{EvalError, FilterError, SearchError};
 
 #[derive(Debug, thiserror::Error)]
 pub enum ScanError {
@@ -27,6 +27,14 @@ pub enum ScanError {
          by other fields or, with the verb unmask, add --unmask and --reason to the command"
     )]
     MaskedFilter(String),
+    #[error("a where expression is too slow: {0}. Simplify it")]
+    SlowFilter(EvalError),
+    #[error("the edit is too slow for {partition}@{offset}: {error}. Simplify its rules")]
+    SlowEdit {
+        partition: i32,
+        offset: i64,
+        error: EvalError,
+    },
     #[error("cannot load the schemas that the filters need: {0}")]
     LoadSchemas(#[from] PayloadError),
     #[error("cannot load the schemas that the edit needs: {0}")]

@@ -4,7 +4,8 @@ use std::future::poll_fn;
 use std::pin::{Pin, pin};
 use std::task::{Context, Poll, ready};
 use tokio::runtime::{Handle, RuntimeFlavor};
-use tokio::task::block_in_place;
+use tokio::task::{block_in_place, yield_now};
+use tokio::time::{Duration, Instant};
 use tokio_util::task::AbortOnDropHandle;
 use tracing::Instrument;
 
@@ -42,6 +43,25 @@ pub async fn without_delaying_others<T>(work: impl Future<Output = T>) -> T {
     }
     let mut work = pin!(work);
     poll_fn(|context| block_in_place(|| work.as_mut().poll(context))).await
+}
+
+/// The time for which a loop has computed without a break. Work can be canceled or time out only
+/// while it yields, and Tokio's own budget counts items, which a user's expression can make slow.
+pub struct Turn(Instant);
+
+impl Turn {
+    const LENGTH: Duration = Duration::from_millis(20);
+
+    pub fn start() -> Self {
+        Self(Instant::now())
+    }
+
+    pub async fn yield_if_over(&mut self) {
+        if self.0.elapsed() >= Self::LENGTH {
+            yield_now().await;
+            *self = Self::start();
+        }
+    }
 }
 
 /// Such a runtime gets no other thread, because the simulation's clock would not wait for it.
@@ -96,6 +116,17 @@ mod tests {
             finished.recv_timeout(std::time::Duration::from_secs(60))
         }));
         assert_eq!(computing.await, Ok(()));
+    }
+
+    #[tokio::test(flavor = "multi_thread")]
+    async fn endless_computation_can_time_out() {
+        let computing = without_delaying_others(async {
+            let mut turn = Turn::start();
+            loop {
+                turn.yield_if_over().await;
+            }
+        });
+        assert!(tokio::time::timeout(Turn::LENGTH, computing).await.is_err());
     }
 
     #[tokio::test(flavor = "multi_thread")]

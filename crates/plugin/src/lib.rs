@@ -50,6 +50,7 @@ pub async fn run(connect: ConnectKafka) -> ExitCode {
             Err(error) => report_usage(&error),
         },
     };
+    api::until_queries_deleted().await;
     let exit = exit.unwrap_or_else(|failure| {
         // If stderr cannot be written, there is nowhere left to report that.
         drop(Stream::Err.show(Page::new().text(failure.message)));

@@ -47,6 +47,7 @@ use crate::api::{
 };
 use crate::args::{Address, Cli, Command, ConnectionFlags};
 use crate::failure::{Failure, sentence};
+use crate::signals::Interrupt;
 use crate::views::text::number;
 use output::Printer;
 use redrive_api::dlq_query::{QueryPager, Question, Unmask};
@@ -67,6 +68,8 @@ pub enum Exit {
     StillRunning = 3,
     NeedsUser = 4,
     Incomplete = 5,
+    /// What a shell reports for a process that Ctrl-C has ended.
+    Interrupted = 130,
 }
 
 impl Exit {
@@ -137,7 +140,19 @@ pub async fn run(cli: Cli, connect: ConnectKafka) -> Result<Exit, Failure> {
         (_, None) => Session::open(&connection, scope, printer, unmask).await?,
     };
 
-    let exit = run_in(&session, command).await?;
+    // These commands must outlive a signal to delete their queries. Those that start a replay
+    // listen for it themselves.
+    let runs_user_queries = matches!(
+        command,
+        Command::Why(_) | Command::Messages(_) | Command::Find(_) | Command::Export(_)
+    );
+    let running = Box::pin(run_in(&session, command));
+    let exit = if runs_user_queries && direct.is_none() {
+        let finished = Interrupt::listen_with_sigterm().race(running).await;
+        finished.unwrap_or(Ok(Exit::Interrupted))?
+    } else {
+        running.await?
+    };
     Stream::Err.show(Page::new().text(session.cluster.caveats().join("\n")))?;
     Ok(exit)
 }

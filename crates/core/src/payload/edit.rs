@@ -11,6 +11,7 @@ use crate::api::dlq_query::{AnswerKey, NewValue};
 use crate::api::{self, HeaderEditError, NewHeader};
 use crate::kafka::TopicId;
 use crate::kafka::record::{Header, Headers, Record};
+use crate::kafka::task::{self, Turn};
 use crate::ledger::ReplayRef;
 use crate::payload::schemas::{PayloadError, Payloads, RecordRef};
 use futures::stream::{self, BoxStream, StreamExt};
@@ -27,8 +28,6 @@ use uuid::Uuid;
 /// results held in memory.
 const RECORDS_PER_TASK: usize = 32;
 const MAX_TASKS: usize = 4;
-/// A task yields after a record of this size, so that it does not hold up a worker thread for long.
-const LARGE_RECORD_BYTES: usize = 64 << 10;
 
 const MAX_PATHS: usize = 32;
 const MAX_WARNINGS: usize = 3;
@@ -113,6 +112,19 @@ pub enum EditFailure {
         "the edit is no longer available, because the operator's leader or the CRD has changed"
     )]
     Unavailable,
+}
+
+impl EditFailure {
+    /// The cause, if the rules ran out of time.
+    pub fn too_slow(&self) -> Option<redrive_payload::EvalError> {
+        match self {
+            Self::Value(edit::Failure {
+                cause: edit::Cause::Expression(error),
+                ..
+            }) if error.is_too_slow() => Some(*error),
+            _ => None,
+        }
+    }
 }
 
 /// A record that a replay would send.
@@ -422,7 +434,8 @@ impl Editor {
     }
 
     /// Loads the schemas that the records need, and edits them. Yields what `extract` keeps of each
-    /// result, in order.
+    /// result, in order. A trial, which has `findings`, must stop at a record for which the edit is
+    /// too slow, because later ones are left out.
     pub async fn apply_all<T: Send + 'static>(
         self: &Arc<Self>,
         payloads: &Payloads,
@@ -439,17 +452,22 @@ impl Editor {
                 findings.clone(),
                 extract.clone(),
             );
-            crate::kafka::task::spawn(async move {
+            task::spawn(task::without_delaying_others(async move {
                 let mut results = Vec::with_capacity(editables.len());
+                let mut turn = Turn::start();
                 for editable in editables {
-                    if editable.record.size() > LARGE_RECORD_BYTES {
-                        tokio::task::yield_now().await;
-                    }
+                    turn.yield_if_over().await;
                     let applied = editor.apply_and_check(&decoder, &editable, findings.as_ref());
+                    let is_too_slow = applied
+                        .as_ref()
+                        .is_err_and(|failure| failure.too_slow().is_some());
                     results.push(extract(editable, applied));
+                    if is_too_slow && findings.is_some() {
+                        break;
+                    }
                 }
                 results
-            })
+            }))
         };
         let tasks = stream::iter(editables)
             .chunks(RECORDS_PER_TASK)

@@ -9,7 +9,7 @@ use crate::kafka::admin::AdminError;
 use crate::payload::edit::InvalidEdit;
 use crate::payload::schemas::PayloadError;
 use crate::scan::newer_records::MAX_MESSAGES;
-use redrive_payload::FilterError;
+use redrive_payload::{EvalError, FilterError};
 use std::error::Error;
 
 #[derive(Debug, thiserror::Error)]
@@ -24,13 +24,15 @@ pub enum QueryError {
     #[error(transparent)]
     InvalidEdit(#[from] InvalidEdit),
     #[error(transparent)]
-    MaskedFilter(ScanError),
+    UnusableExpression(ScanError),
     #[error("nothing is unmasked, because {0}")]
     PoliciesMissing(String),
     #[error("contains and selection.payloadContains are the same filter: set only one of them")]
     DuplicateSearch,
     #[error("columns[{index}] is not valid: {source}")]
     InvalidColumn { index: usize, source: FilterError },
+    #[error("a column is too slow: {0}. Simplify it")]
+    SlowColumn(EvalError),
     #[error("the columns of one message exceed {0} MiB. Choose fewer or smaller fields")]
     ColumnsTooLarge(usize),
     #[error(
@@ -105,7 +107,9 @@ impl From<ScanError> for QueryError {
         match error {
             ScanError::ReplayNotFound(name) => Self::ReplayNotFound(name),
             ScanError::DismissalNotFound(name) => Self::ReplayNotFound(name),
-            ScanError::MaskedFilter(_) => Self::MaskedFilter(error),
+            ScanError::MaskedFilter(_) | ScanError::SlowFilter(_) | ScanError::SlowEdit { .. } => {
+                Self::UnusableExpression(error)
+            }
             ScanError::LoadSchemas(error) => Self::SchemasUnavailable(error),
             error => Self::ReadFailed(error),
         }
@@ -141,7 +145,8 @@ impl QueryError {
             Self::InvalidSpec(_)
             | Self::InvalidSelection(_)
             | Self::InvalidEdit(_)
-            | Self::MaskedFilter(_)
+            | Self::UnusableExpression(_)
+            | Self::SlowColumn(_)
             | Self::DuplicateSearch
             | Self::InvalidColumn { .. }
             | Self::SupersededUnknown

@@ -12,6 +12,7 @@ use super::view::Decoding;
 use crate::api::dlq_query::Recipient;
 use crate::kafka::Coordinates;
 use crate::kafka::record::Record;
+use crate::kafka::task::Turn;
 use crate::ledger::{Start, StartedReplay};
 use crate::scan::scanner::incremental::{IncrementalScanner, ResolvedMessage};
 use bytes::BytesMut;
@@ -74,7 +75,9 @@ impl<T: Serialize> Rows<T> {
                 returned::confirm(snapshot, &mut scan.scanner, replay, &mut batch).await?;
             }
             let decoding = snapshot.decoding(batch.iter().flatten()).await;
+            let mut turn = Turn::start();
             for resolved in &batch {
+                turn.yield_if_over().await;
                 let row = resolved
                     .as_ref()
                     .map(|resolved| to_row(resolved, &decoding))

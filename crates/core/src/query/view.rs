@@ -163,7 +163,7 @@ impl View {
         let mut cells = Vec::new();
         let mut bytes = 0;
         for column in &self.columns {
-            let mut values = column.values(payload);
+            let mut values = column.values(payload).map_err(QueryError::SlowColumn)?;
             let value = if column.iterates() && !values.is_empty() {
                 Some(Value::Array(values))
             } else {

@@ -214,6 +214,16 @@ impl EditTrial {
                 .await;
             let mut verdicts = verdicts.map_err(ScanError::LoadEditSchemas)?;
             while let Some((dead_letter, verdict)) = verdicts.next().await {
+                if let EditVerdict::Failed(failure) = &verdict
+                    && let Some(error) = failure.too_slow()
+                {
+                    let (partition, offset) = dead_letter;
+                    return Err(ScanError::SlowEdit {
+                        partition,
+                        offset,
+                        error,
+                    });
+                }
                 self.result.add(dead_letter, verdict);
             }
             // One large message must not slow down all that follow it.

@@ -56,6 +56,8 @@ impl StartError {
             Self::Scan(
                 ScanError::InvalidEdit(_)
                     | ScanError::MaskedFilter(_)
+                    | ScanError::SlowFilter(_)
+                    | ScanError::SlowEdit { .. }
                     | ScanError::TooManySources { .. }
                     | ScanError::ReplayNotFound(_)
                     | ScanError::DismissalNotFound(_)

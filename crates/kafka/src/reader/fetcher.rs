@@ -6,6 +6,7 @@ use super::partition::{LastFetch, OutOfRangePolicy, PartitionReader, ReadOptions
 use super::{IDLE_TIMEOUT, ReadError};
 use crate::record::Record;
 use crate::settings::Settings;
+use crate::task::Turn;
 use crate::{Coordinates, Isolation, Span, TopicPartition};
 use bytes::BytesMut;
 use futures::{FutureExt, StreamExt, TryStreamExt, stream};
@@ -250,11 +251,13 @@ async fn read<T>(
         records: Vec::with_capacity(wanted),
     };
     let mut buffer = BytesMut::new();
+    let mut turn = Turn::start();
     while let Some(mut chunk) = reader.next().await? {
-        while let Some(read) =
-            chunk.read_next(|record| fetched.push(record.offset, extract(record, &mut buffer)))
-        {
-            read?;
+        while let Some(records) = chunk.next_records() {
+            for record in records? {
+                fetched.push(record.offset, extract(record, &mut buffer));
+                turn.yield_if_over().await;
+            }
         }
     }
     Ok(fetched)

@@ -83,8 +83,6 @@ pub enum Cause {
     ReadsBackDifferently,
     #[error("the new value would be too large or too deeply nested")]
     TooLarge,
-    #[error("gsub finds too many matches in a long text; use a pattern without *, + or {{}}")]
-    TooManyMatches,
 }
 
 impl Failure {
@@ -149,7 +147,6 @@ impl Cause {
             Self::NotANumber => EvalError::NotANumber,
             Self::Expression(error) => error,
             Self::IndexOutOfRange => EvalError::Refused("the index is outside the array"),
-            Self::TooManyMatches => EvalError::TooManyMatches,
             Self::Masked => return Stop::Hidden,
             _ => EvalError::TooLarge,
         })
@@ -179,7 +176,6 @@ impl From<Stop> for Failure {
             EvalError::WrongType { operation, found } => Cause::WrongType { operation, found },
             EvalError::NotANumber => Cause::NotANumber,
             EvalError::TooLarge => Cause::TooLarge,
-            EvalError::TooManyMatches => Cause::TooManyMatches,
             other => Cause::Expression(other),
         })
     }

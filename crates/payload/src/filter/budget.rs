@@ -18,13 +18,14 @@ const BASE_WRITTEN_BYTES: usize = 4 << 20;
 const WRITTEN_BYTES_PER_BYTE: usize = 32;
 /// What a field or item counts as, besides its text.
 pub const MEMBER_BYTES: usize = 32;
-const MAX_RESCANNED_BYTES: usize = 1 << 30;
+/// The work of all regular expressions, as the bytes that a simple one reads in the same time.
+const MAX_SEARCHED_BYTES: usize = 1 << 30;
 
 /// What is left.
 pub struct Budget {
     steps: Cell<usize>,
     written_bytes: Cell<usize>,
-    rescanned_bytes: Cell<usize>,
+    searched_bytes: Cell<usize>,
 }
 
 impl Budget {
@@ -35,7 +36,7 @@ impl Budget {
             written_bytes: MAX_TEXT_BYTES
                 .min(BASE_WRITTEN_BYTES + WRITTEN_BYTES_PER_BYTE * size)
                 .into(),
-            rescanned_bytes: MAX_RESCANNED_BYTES.into(),
+            searched_bytes: MAX_SEARCHED_BYTES.into(),
         }
     }
 
@@ -52,8 +53,12 @@ impl Budget {
         take(&self.written_bytes, bytes, EvalError::TooLarge)
     }
 
-    pub fn rescan(&self, bytes: usize) -> Flow {
-        take(&self.rescanned_bytes, bytes, EvalError::TooManyMatches)
+    pub fn can_search(&self, bytes: usize) -> bool {
+        bytes <= self.searched_bytes.get()
+    }
+
+    pub fn search(&self, bytes: usize) -> Flow {
+        take(&self.searched_bytes, bytes, EvalError::SlowPattern)
     }
 
     /// Charges for a value that is stored inside `depth` containers.

@@ -1,7 +1,7 @@
 //! Expressions whose results are shown in a list or an export.
 
 use super::eval::{self, Stop};
-use super::{Filter, FilterError, Path, Program, Reads, Root, compile, with_suggestion};
+use super::{EvalError, Filter, FilterError, Path, Program, Reads, Root, compile, with_suggestion};
 use crate::value::Type;
 use crate::{DecodedMessage, Hidden, Value};
 use std::sync::Arc;
@@ -80,8 +80,9 @@ impl Column {
         &self.0.text
     }
 
-    /// The results up to the first error, at most 10,000. An undecodable value has none.
-    pub fn values(&self, message: &DecodedMessage<'_>) -> Vec<Value> {
+    /// The results up to the first error, at most 10,000. An undecodable value has none. Fails
+    /// only if the expression is too slow.
+    pub fn values(&self, message: &DecodedMessage<'_>) -> Result<Vec<Value>, EvalError> {
         let mut values = Vec::new();
         let mut copied_bytes = 0;
         let max_bytes = MAX_COPIED_BYTES + 8 * message.size();
@@ -96,10 +97,12 @@ impl Column {
         };
         // A cell shows what there is before an error. An empty one must not pass a hidden value off
         // as missing.
-        if eval::run(&self.0.expr, message, &mut collect) == Err(Stop::Hidden) {
-            values.push(Hidden::unknown(Type::String));
+        match eval::run(&self.0.expr, message, &mut collect) {
+            Err(Stop::Hidden) => values.push(Hidden::unknown(Type::String)),
+            Err(Stop::Error(error)) if error.is_too_slow() => return Err(error),
+            _ => {}
         }
-        values
+        Ok(values)
     }
 
     /// Whether the number of results depends on the message.

@@ -91,11 +91,16 @@ pub enum EvalError {
     Refused(&'static str),
     #[error("it builds a value that is too large or too deeply nested")]
     TooLarge,
-    #[error("gsub finds too many matches in a long text; use a pattern without *, + or {{}}")]
-    TooManyMatches,
+    #[error("its pattern would take too long on a text of this length")]
+    SlowPattern,
 }
 
 impl EvalError {
+    /// Whether the expression ran out of time, and so would take long on more such messages too.
+    pub fn is_too_slow(self) -> bool {
+        matches!(self, Self::TooManySteps | Self::SlowPattern)
+    }
+
     /// `?` and `try` hide only the errors that jq has too. Otherwise the result would silently
     /// differ from jq's.
     pub(crate) fn can_be_caught(self) -> bool {

@@ -3,11 +3,13 @@
 
 mod collections;
 pub mod pattern;
+mod regex;
 mod text;
 
 pub use collections::{index, object};
 pub use text::split;
 
+use self::regex::Regex;
 use super::arithmetic;
 use super::budget::{Budget, UNITS_PER_STEP};
 use super::eval::{Flow, Stop, truth, truth_value, wrong_type};
@@ -16,13 +18,13 @@ use crate::value::{Decimal, Type};
 use crate::{Number, Value};
 use Gives::*;
 use pattern::Substitution;
-use regex::Regex;
+use std::sync::Arc;
 
 #[derive(Clone)]
 pub enum Function {
     Builtin(&'static Builtin),
-    Test(Regex),
-    Capture(Regex),
+    Test(Arc<Regex>),
+    Capture(Arc<Regex>),
     Substitute(Box<Substitution>),
 }
 
@@ -199,8 +201,8 @@ impl Function {
         };
         let result = match self {
             Self::Builtin(builtin) => Some((builtin.run)(&call)?),
-            Self::Test(pattern) => Some(pattern.is_match(call.text()?).into()),
-            Self::Capture(pattern) => pattern::capture(pattern, call.text()?),
+            Self::Test(pattern) => Some(pattern.is_match(call.text()?, budget)?.into()),
+            Self::Capture(pattern) => pattern::capture(pattern, call.text()?, budget)?,
             Self::Substitute(substitution) => Some(substitution.run(call.text()?, budget)?.into()),
         };
         result.map(|value| budget.built(value)).transpose()

@@ -268,6 +268,7 @@ fn every_construct_fits_the_stack() {
                 Column::parse(&text)
                     .expect(&text)
                     .values(&message(ORDER))
+                    .unwrap()
                     .len(),
                 1,
                 "{text}"
@@ -305,7 +306,10 @@ fn arithmetic_and_times_are_exact() {
             "1767225600.5",
         ),
     ] {
-        let values = Column::parse(text).expect(text).values(&message(ORDER));
+        let values = Column::parse(text)
+            .expect(text)
+            .values(&message(ORDER))
+            .unwrap();
         assert_eq!(
             texts(values.iter().map(Value::to_json)).concat(),
             expected,
@@ -375,7 +379,7 @@ fn columns_list_every_result() {
             .expect("columns");
     let cells = columns
         .iter()
-        .map(|column| Value::Array(column.values(&message(ORDER))).to_json());
+        .map(|column| Value::Array(column.values(&message(ORDER)).unwrap()).to_json());
     assert_eq!(
         texts(cells),
         ["[12.50]", r#"["a","b"]"#, "[2]", "[null]", r#"["cust-3"]"#]

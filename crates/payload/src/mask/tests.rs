@@ -327,7 +327,7 @@ fn observe(pan: &str, email: &str, token: &str, guesses: &[&str; 3]) -> Vec<Stri
         ] {
             seen.push(format!(
                 "{:?}",
-                Column::parse(column).unwrap().values(shown)
+                Column::parse(column).unwrap().values(shown).unwrap()
             ));
         }
         for guess in guesses {

@@ -1,10 +1,10 @@
 //! Asks about dead letters, with one DLQQuery per page of results.
 
-use super::{Cluster, OPERATOR_TIMEOUT, Permission, QueueView, call};
+use super::query_cleanup::CreatedQuery;
+use super::{Cluster, OPERATOR_TIMEOUT, Permission, QueueView};
 use crate::args::{Address, Filters};
 use crate::failure::{Failure, FailureKind};
 use kube::ResourceExt;
-use kube::api::DeleteParams;
 use redrive_api::dlq_query::{
     MessagesQuestion, PagerError, QueryPager, QueryReason, Question, WhyAnswer, WhyQuestion,
 };
@@ -109,20 +109,11 @@ impl Cluster {
                 .await;
         }
         let created = created?;
-        let name = created.name_any();
-        let result = self.wait_for_result(created, on_wait).await;
-
-        // Deleting early only saves space in etcd. If it fails, the operator deletes the query
-        // later.
-        drop(
-            call(
-                "delete the query",
-                self.api::<DLQQuery>()
-                    .delete(&name, &DeleteParams::default()),
-            )
-            .await,
-        );
-        result
+        let _deleted_on_drop = CreatedQuery {
+            api: self.api(),
+            name: created.name_any(),
+        };
+        self.wait_for_result(created, on_wait).await
     }
 
     /// Returns the partition and offset of the dead letter at the start of `address`. For a source

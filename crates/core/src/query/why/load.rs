@@ -7,6 +7,7 @@ use crate::error::ScanError;
 use crate::kafka::Coordinates;
 use crate::kafka::reader::Fetcher;
 use crate::kafka::record::Record;
+use crate::kafka::task::Turn;
 use crate::ledger::dead_letter::DeadLetterId;
 use crate::message::Message;
 use crate::pace::locks::DeliveryTimes;
@@ -333,6 +334,7 @@ impl<'a> Loader<'a> {
 
         // All sides get their nearest neighbor before any gets its second, in case memory runs out.
         let mut counts = vec![0; walks.len()];
+        let mut turn = Turn::start();
         for distance in 0..reach {
             for (walk, count) in walks
                 .iter()
@@ -342,6 +344,7 @@ impl<'a> Loader<'a> {
                 let position = walk[distance];
                 if let Some(record) = records.remove(&position) {
                     self.add_neighbor(&decoder, position, record);
+                    turn.yield_if_over().await;
                 }
                 *count += usize::from(self.loaded.others.contains_key(&position));
             }

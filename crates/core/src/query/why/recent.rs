@@ -6,6 +6,7 @@ use super::neighbors::SourceLogs;
 use super::payload::{FetchBudget, Payload};
 use crate::error::ScanError;
 use crate::kafka::reader::Fetcher;
+use crate::kafka::task::Turn;
 use crate::payload::schemas::RecordRef;
 use crate::query::snapshot::Snapshot;
 use crate::queue::timestamps;
@@ -137,7 +138,9 @@ impl RecentTraffic<'_> {
                     .map(|(_, topic, record)| RecordRef::new(topic, record)),
             )
             .await?;
+        let mut turn = Turn::start();
         for (position, topic, record) in records {
+            turn.yield_if_over().await;
             let has_failed = self.logs.has_failed(position, &record);
             let is_in_future = record.timestamp > now() + MAX_CLOCK_SKEW;
             let produced = if is_in_future { 0 } else { record.timestamp };

@@ -40,6 +40,22 @@ impl<'a> Scanner<'a> {
         candidates: Vec<ScanCandidate>,
         fetch: Fetch,
     ) -> Result<ClassifiedBatch, ScanError> {
+        let has_filters = self.matcher.needs_content();
+        let classifying = Box::pin(self.fetch_and_classify(candidates, fetch));
+        let batch = if has_filters {
+            task::without_delaying_others(classifying).await?
+        } else {
+            classifying.await?
+        };
+        self.content.check_speed()?;
+        Ok(batch)
+    }
+
+    async fn fetch_and_classify(
+        &mut self,
+        candidates: Vec<ScanCandidate>,
+        fetch: Fetch,
+    ) -> Result<ClassifiedBatch, ScanError> {
         let (dead_letters, contents): (Vec<_>, Vec<_>) = candidates.into_iter().unzip();
         let loaded = self.classifier.load(&dead_letters).await?;
         let options = self.summary_options(&contents);

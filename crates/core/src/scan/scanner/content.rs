@@ -9,6 +9,7 @@ use super::{Content, Scanner};
 use crate::api::{FilterReport, MAX_FILTER_REPORT_CHARS, MissingPath, Unmatched, clip};
 use crate::error::ScanError;
 use crate::kafka::record::Record;
+use crate::kafka::task::Turn;
 use crate::ledger::dead_letter::DeadLetter;
 use crate::message::Message;
 use crate::message::resolve::PayloadSource;
@@ -23,8 +24,9 @@ use crate::scan::select::{ContentMatcher, ContentVerdict, Filter, Matcher};
 use crate::signed;
 use parking_lot::Mutex;
 use redrive_payload::filter::{Comparisons, Coverage, Root};
-use redrive_payload::{DecodedMessage, Decoder, Format, Masks, Part};
+use redrive_payload::{DecodedMessage, Decoder, EvalError, Format, Masks, Part};
 use std::collections::{BTreeMap, BTreeSet};
+use std::sync::OnceLock;
 
 /// Binary keys can look like any schema ID, so the IDs of earlier batches are forgotten once there
 /// are this many.
@@ -61,6 +63,8 @@ pub struct ContentScan {
     topics: BTreeSet<String>,
     schemas: NeededSchemas,
     findings: Mutex<FilterFindings>,
+    /// Once an expression has run out of time, the rest of the batch is not matched.
+    too_slow: OnceLock<EvalError>,
 }
 
 #[derive(Default)]
@@ -113,6 +117,7 @@ impl ContentScan {
             decoder: Decoder::default(),
             topics: BTreeSet::new(),
             schemas: NeededSchemas::default(),
+            too_slow: OnceLock::new(),
             findings: FilterFindings {
                 coverage: Coverage::new(matcher.filters()),
                 comparisons: Comparisons::new(matcher.filters()),
@@ -188,7 +193,19 @@ impl ContentScan {
         miss
     }
 
+    /// Must be called after each batch. An answer without the messages that took too long would be
+    /// wrong, and slow to get.
+    pub fn check_speed(&self) -> Result<(), ScanError> {
+        match self.too_slow.get() {
+            Some(error) => Err(ScanError::SlowFilter(*error)),
+            None => Ok(()),
+        }
+    }
+
     pub fn verdict(&self, topic: &str, record: &Record, lacks_headers: bool) -> ContentVerdict {
+        if let Some(error) = self.too_slow.get() {
+            return ContentVerdict::TooSlow(*error);
+        }
         let headers = record
             .headers
             .iter()
@@ -211,6 +228,9 @@ impl ContentScan {
             return ContentVerdict::Miss(filter);
         }
         let verdict = self.matcher.verdict(message, lacks_headers);
+        if let ContentVerdict::TooSlow(error) = verdict {
+            return ContentVerdict::TooSlow(*self.too_slow.get_or_init(|| error));
+        }
         let mut findings = self.findings.lock();
         if verdict != ContentVerdict::Unknown {
             findings.coverage.observe(message);
@@ -440,11 +460,12 @@ impl<'a> Scanner<'a> {
         if !self.matcher.needs_content() {
             return Ok(());
         }
+        let mut turn = Turn::start();
         loop {
             for (message, content) in messages.iter().zip(&mut *contents) {
                 if message.resolution.payload == PayloadSource::Embedded {
                     self.judge_embedded(message, content);
-                    tokio::task::coop::consume_budget().await;
+                    turn.yield_if_over().await;
                 }
             }
             if !self

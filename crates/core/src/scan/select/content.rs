@@ -10,7 +10,7 @@ use base64::Engine;
 use base64::prelude::BASE64_STANDARD_NO_PAD;
 use redrive_payload::filter::Root;
 use redrive_payload::{
-    DecodeError, DecodedMessage, Exact, Format, Masks, Outcome, Part, RawSearch, Search,
+    DecodeError, DecodedMessage, EvalError, Exact, Format, Masks, Outcome, Part, RawSearch, Search,
 };
 use std::collections::BTreeSet;
 
@@ -38,6 +38,8 @@ pub enum ContentVerdict {
     Miss(Filter),
     /// An expression failed, or the value cannot be decoded. The reason holds no payload data.
     Failed(Filter, String),
+    /// An expression ran out of time, which fails the whole scan.
+    TooSlow(EvalError),
     /// The result depends on headers, which an embedded payload lacks.
     Unknown,
 }
@@ -46,6 +48,7 @@ impl ContentVerdict {
     pub fn miss(&self) -> Option<Filter> {
         match self {
             Self::Miss(filter) | Self::Failed(filter, _) => Some(*filter),
+            Self::TooSlow(_) => Some(Filter::WhereFailed),
             Self::Match | Self::Unknown => None,
         }
     }
@@ -177,6 +180,9 @@ impl ContentMatcher {
             match filter.evaluate(message) {
                 Outcome::Match => {}
                 Outcome::NoMatch => return ContentVerdict::Miss(Filter::Where),
+                Outcome::Error(error) if error.is_too_slow() => {
+                    return ContentVerdict::TooSlow(error);
+                }
                 Outcome::Error(error) => {
                     failure = Some(ContentVerdict::Failed(
                         Filter::WhereFailed,

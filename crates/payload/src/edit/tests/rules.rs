@@ -106,7 +106,7 @@ fn growth_is_limited() {
         (
             r#".[0] |= gsub("x*A"; "")"#.to_owned(),
             &text,
-            Cause::TooManyMatches,
+            Cause::Expression(crate::EvalError::SlowPattern),
         ),
     ];
     for (rule, value, cause) in cases {

@@ -1,5 +1,6 @@
 //! The functions with a regular expression. It must be a constant, so that it is compiled once.
 
+use super::regex::{Regex, RegexError};
 use crate::filter::budget::Budget;
 use crate::filter::compile::literal;
 use crate::filter::eval::Flow;
@@ -7,12 +8,13 @@ use crate::filter::syntax::Term;
 use crate::{FilterError, Value};
 use jaq_core::load::lex::StrPart;
 use jaq_core::path::Part;
-use regex::{Regex, RegexBuilder};
+use regex_automata::util::captures::Captures;
+use std::sync::Arc;
 
 #[derive(Clone)]
 pub struct Substitution {
     pub(super) name: &'static str,
-    pattern: Regex,
+    pattern: Arc<Regex>,
     replacement: Vec<Piece>,
     is_global: bool,
 }
@@ -28,7 +30,7 @@ pub fn parse(
     name: &str,
     arguments: &[Term<'_>],
     max_regex_bytes: usize,
-) -> Result<Regex, FilterError> {
+) -> Result<Arc<Regex>, FilterError> {
     let arguments: Option<Vec<_>> = arguments.iter().map(|term| literal(term).ok()).collect();
     let (pattern, flags) = match arguments.as_deref() {
         Some([Value::String(pattern)]) => (pattern, ""),
@@ -47,36 +49,39 @@ pub fn parse(
             "remove it",
         ));
     }
-    let built = RegexBuilder::new(pattern)
-        .case_insensitive(!flags.is_empty())
-        .size_limit(max_regex_bytes)
-        .build();
+    let built = Regex::new(pattern, !flags.is_empty(), max_regex_bytes).map(Arc::new);
     let remedy = r#"use the syntax of Rust's regex crate, or contains("text") for plain text"#;
     built.map_err(|error| regex_error(name, &error, remedy))
 }
 
 /// Returns the named groups of the first match.
-pub(super) fn capture(pattern: &Regex, text: &str) -> Option<Value> {
-    let captures = pattern.captures(text)?;
-    let group = |name| {
+pub(super) fn capture(pattern: &Regex, text: &str, budget: &Budget) -> Flow<Option<Value>> {
+    let Some(found) = pattern.matches(text, budget).next() else {
+        return Ok(None);
+    };
+    let groups = pattern.groups(text, found?, budget)?;
+    let field = |name| {
         (
             name,
-            captures
-                .name(name)
-                .map_or(Value::Null, |group| group.as_str().into()),
+            group(text, &groups, name).map_or(Value::Null, Value::from),
         )
     };
-    Some(Value::Object(
-        pattern.capture_names().flatten().map(group).collect(),
-    ))
+    Ok(Some(Value::Object(
+        pattern.group_names().map(field).collect(),
+    )))
 }
 
-fn regex_error(function: &str, error: &regex::Error, syntax_remedy: &str) -> FilterError {
-    let regex::Error::Syntax(message) = error else {
+fn group<'t>(text: &'t str, groups: &Captures, name: &str) -> Option<&'t str> {
+    Some(&text[groups.get_group_by_name(name)?])
+}
+
+fn regex_error(function: &str, error: &RegexError, syntax_remedy: &str) -> FilterError {
+    let RegexError::Syntax(error) = error else {
         let remedy = r"repeat less, or write [a-z0-9] for \\w";
         return FilterError::new(format!("the pattern of {function} is too large"), remedy);
     };
     // The earlier lines quote the pattern.
+    let message = error.to_string();
     let reason = message
         .lines()
         .last()
@@ -115,11 +120,7 @@ impl Substitution {
                 "remove it",
             ));
         }
-        let built = RegexBuilder::new(&pattern)
-            .case_insensitive(flags.contains('i'))
-            .size_limit(max_regex_bytes)
-            .dfa_size_limit(max_regex_bytes)
-            .build();
+        let built = Regex::new(&pattern, flags.contains('i'), max_regex_bytes).map(Arc::new);
         let remedy = r"use the syntax of Rust's regex crate, and put \\ before a special character";
         let pattern = built.map_err(|error| regex_error(name, &error, remedy))?;
         let replacement = parse_replacement(replacement, &pattern)?;
@@ -132,25 +133,29 @@ impl Substitution {
     }
 
     pub(super) fn run(&self, text: &str, budget: &Budget) -> Flow<String> {
-        // With a repetition, the search for each match may scan the whole rest of the text.
-        let may_rescan = self.is_global && self.pattern.as_str().contains(['*', '+', '{']);
+        let uses_groups = self
+            .replacement
+            .iter()
+            .any(|piece| matches!(piece, Piece::Group(_)));
         let mut result = String::with_capacity(text.len());
         let mut copied = 0;
-        for captures in
-            self.pattern
-                .captures_iter(text)
-                .take(if self.is_global { usize::MAX } else { 1 })
-        {
-            let found = captures.get(0).expect("group 0 is the whole match");
-            if may_rescan {
-                budget.rescan(text.len() - copied)?;
-            }
+        let limit = if self.is_global { usize::MAX } else { 1 };
+        for found in self.pattern.matches(text, budget).take(limit) {
+            let found = found?;
+            let groups = if uses_groups {
+                Some(self.pattern.groups(text, found, budget)?)
+            } else {
+                None
+            };
             result.push_str(&text[copied..found.start()]);
             copied = found.end();
             for piece in &self.replacement {
                 let piece = match piece {
                     Piece::Text(text) => text,
-                    Piece::Group(name) => captures.name(name).map_or("", |group| group.as_str()),
+                    Piece::Group(name) => groups
+                        .as_ref()
+                        .and_then(|groups| group(text, groups, name))
+                        .unwrap_or_default(),
                 };
                 budget.write(piece.len().max(1))?;
                 result.push_str(piece);
@@ -178,8 +183,8 @@ fn parse_replacement(
                     )
                 };
                 let name = field_name(term).ok_or_else(other)?;
-                let group = Some(name)
-                    .filter(|name| pattern.capture_names().flatten().any(|known| known == name));
+                let group =
+                    Some(name).filter(|name| pattern.group_names().any(|known| known == name));
                 let unknown = || {
                     FilterError::new(
                         "the replacement names a group that the pattern does not have",
@@ -197,7 +202,7 @@ fn parse_replacement(
     }
     let has_reference =
         |piece: &Piece| matches!(piece, Piece::Text(text) if looks_like_reference(text));
-    if pattern.captures_len() > 1 && pieces.iter().any(has_reference) {
+    if pattern.has_groups() && pieces.iter().any(has_reference) {
         return Err(FilterError::new(
             r"in jq, $1 and \\1 in a replacement are plain text",
             remedy,

@@ -176,7 +176,7 @@ fn hidden_content_changes_no_output() {
                 });
             let cell = column
                 .as_ref()
-                .map(|column| Value::Array(column.values(shown)).to_json());
+                .map(|column| Value::Array(column.values(shown).unwrap()).to_json());
             (
                 filter.as_ref().map(|filter| filter.evaluate(shown)),
                 cell,
