@@ -323,10 +323,10 @@ impl ScanResult {
     }
 
     /// Returns the selected messages that would be sent from a copy that is trusted, although it
-    /// lacks the original's headers. A broker's copy never has them.
+    /// lacks the original's headers.
     pub fn without_headers(&self, format: &Format) -> PartitionSets {
         let mut copies = PartitionSets::new();
-        if format.name().is_none() || format.loses_headers() {
+        if format.sends_copies_without_headers() {
             copies.add(&self.payloads.embedded);
             copies.add(&self.without_source);
         }

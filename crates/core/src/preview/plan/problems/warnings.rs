@@ -4,7 +4,7 @@ use super::applications::wait_for;
 use super::groups::age_when_sent;
 use super::rule::{Finding, RuleInput, if_any};
 use crate::api::text::pluralize;
-use crate::api::{Canary, ProblemKind, Remedy, SpecField, Target};
+use crate::api::{Canary, ProblemKind, Target};
 use crate::engine::canary::Policy;
 use crate::kafka::offset_set::{PartitionSets, parse_ranges};
 use crate::queue::topics::{TIMESTAMP_TYPE, TopicInfo};
