@@ -300,7 +300,9 @@ impl Planner<'_> {
             .filter(|(_, entry)| is_set(entry));
         let kept = overrides.filter_map(|(name, entry)| Some((name.clone(), entry.value.clone()?)));
         let topic = match self.kafka.topic {
-            TopicLookup::Found(_) => defaults::declared_topic(self.object, &self.kafka.topic_name),
+            TopicLookup::Found(_) => {
+                redrive_core::verify::setup::declared_topic(self.object, &self.kafka.topic_name)
+            }
             _ => defaults::new_topic(self.object, self.kafka),
         };
         DesiredKafkaTopic {
