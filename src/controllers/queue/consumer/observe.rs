@@ -2,7 +2,7 @@
 
 use super::KIND;
 use super::plan::duplicates::is_duplicate;
-use crate::api::{ConsumerGroupDLQ, QueueResource};
+use crate::api::ConsumerGroupDLQ;
 use crate::connect::ConnectError;
 use crate::controllers::context::Context;
 use crate::controllers::queue::common::observe::snapshot::{
