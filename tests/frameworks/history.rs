@@ -8,7 +8,7 @@ use super::handmade::{
 use super::{assert_blockers, problem, run_query};
 use crate::plugin::user::{User, assert_contains, suggested_command};
 use crate::support::{Cluster, GroupScenario, base64, reason, until};
-use redrive::api::dlq_query::{MessagesQuestion, RedeliveryCause};
+use redrive::api::dlq_query::{MessagesQuestion, RedeliveryCause, WhyAnswer, WhyQuestion};
 use serde_json::{Value, json};
 
 pub async fn until_unconfirmed(scenario: &GroupScenario, count: i64) {
@@ -42,6 +42,13 @@ async fn sent(scenario: &GroupScenario) -> Vec<String> {
         .into_iter()
         .map(|(value, _)| value)
         .collect()
+}
+
+/// A queue's creation time is rounded down to a second, so only then is it after what came before.
+async fn until_next_second() {
+    let second = async || jiff::Timestamp::now().as_second();
+    let start = second().await;
+    until("the next second", second, |now| *now > start).await;
 }
 
 /// Returns the dead letter of a resent `record` that failed at `offset`. Spring appends the new
@@ -81,15 +88,9 @@ async fn messages_that_a_script_resent_count_once_and_can_be_skipped() {
         .zip(214..239)
         .map(|(copy, offset)| failed_again(name, copy, offset));
     write_dead_letters(&scenario, again.collect(), "none").await;
-    let failed_at = jiff::Timestamp::now().as_second();
     commit(&scenario, name, name, 321).await;
     start_consumer(&scenario, name, name).await;
-    until(
-        "a later creation time",
-        async || jiff::Timestamp::now().as_second(),
-        |now| *now > failed_at,
-    )
-    .await;
+    until_next_second().await;
 
     let user = User::in_namespace(name).await;
     let create = format!(
@@ -99,21 +100,16 @@ async fn messages_that_a_script_resent_count_once_and_can_be_skipped() {
     user.expect_output(
         &create,
         0,
-        &[
-            "239 dead letters",
-            "fw-script-resender",
-            "--skip-republished",
-        ],
+        &["239 dead letters", "fw-script-resender", "dismiss --until"],
     )
     .await;
     scenario.until_open(214).await;
-    let preview = user.run(&format!("preview {name}"), 0).await;
+    let preview = user.run(&format!("preview {name}"), 4).await;
     assert_contains(
         &preview,
         &[
-            "214 messages failed before",
-            "fw-script-resender",
-            "--skip-republished",
+            "Blocked: 82 messages have a later copy",
+            "132 messages without a copy",
         ],
     );
     let spec = json!({"selection": {"skipRepublished": true}, "strategy": "AllAtOnce"});
@@ -140,6 +136,110 @@ async fn messages_that_a_script_resent_count_once_and_can_be_skipped() {
         &["82 of 82 dismissed"],
     )
     .await;
+}
+
+#[tokio::test]
+async fn copies_prove_no_fix_and_are_not_sent_again() {
+    let name = "fw-piped";
+    let scenario = GroupScenario::start(name).await;
+    let clients = &scenario.base.clients;
+    let produce = async |records: Vec<Value>| {
+        let request = json!({"topic": name, "records": records});
+        clients.request("produce", request).await;
+    };
+    let value = |id: i64| base64(&format!("v{id}"));
+    let payment =
+        |id: i64| json!({"key": base64(&format!("k{id}")), "value": value(id), "partition": 0});
+    let dead_letter = |id: i64| {
+        let mut dead_letter = spring_dead_letter(RECOVERER, name, id, name);
+        dead_letter["value"] = value(id).into();
+        dead_letter
+    };
+    produce((0..40).map(payment).collect()).await;
+    write_dead_letters(&scenario, (30..40).map(dead_letter).collect(), "none").await;
+    commit(&scenario, name, name, 40).await;
+    until_next_second().await;
+    // A pipe between two kcats drops the keys and the headers.
+    let copy = |id: i64| json!({"value": value(id), "partition": 0});
+    produce((30..36).map(copy).collect()).await;
+    start_consumer(&scenario, name, name).await;
+    scenario.until_committed().await;
+    scenario.apply_queue(json!({"gracePeriodSeconds": 0})).await;
+    scenario.until_open(10).await;
+
+    let why = || run_query::<WhyQuestion>(&scenario, json!({}));
+    let looks_fixed = |answer: &WhyAnswer| answer.causes.iter().any(|cause| cause.looks_fixed());
+    let answer = why().await;
+    assert!(answer.causes[0].outage.is_some() && !looks_fixed(&answer));
+    let user = User::in_namespace(name).await;
+    let send_fixed = format!("replay {name} --fixed --yes");
+    user.run(&send_fixed, 0).await;
+    user.expect_output(
+        &format!("replay {name} --yes"),
+        4,
+        &["6 messages have a later copy", "--skip-unsendable"],
+    )
+    .await;
+    assert_eq!(sent(&scenario).await, [""; 0]);
+
+    produce((40..70).map(payment).collect()).await;
+    until("the evidence", why, looks_fixed).await;
+    user.run(&send_fixed, 0).await;
+    assert_eq!(sent(&scenario).await, ["v36", "v37", "v38", "v39"]);
+
+    // Reopening a message asks for it.
+    for verb in ["dismiss", "reopen"] {
+        user.run(&format!("{verb} {name} --message 0@0 --yes"), 0)
+            .await;
+    }
+    user.run(&format!("replay {name} --skip-unsendable --yes"), 0)
+        .await;
+    assert_eq!(sent(&scenario).await[4..], ["v30"]);
+}
+
+#[tokio::test]
+async fn old_messages_are_blocked_only_if_others_read_them_and_the_source_is_gone() {
+    let name = "fw-archived";
+    let scenario = GroupScenario::start(name).await;
+    let clients = &scenario.base.clients;
+    for topic in [name, &scenario.dead_letter_topic] {
+        let request = json!({"resource": "TOPIC", "name": topic, "set": {"retention.ms": "-1"}});
+        clients.request("alterConfigs", request).await;
+    }
+    let week_ago = jiff::Timestamp::now().as_millisecond() - 7 * 86_400_000;
+    let (mut originals, mut dead_letters) = (Vec::new(), Vec::new());
+    for id in 0..5 {
+        let mut dead_letter = spring_dead_letter(RECOVERER, name, id, name);
+        dead_letter["timestamp"] = (week_ago + 1000).into();
+        originals.push(json!({
+            "key": dead_letter["key"], "value": dead_letter["value"], "partition": 0, "timestamp": week_ago,
+        }));
+        dead_letters.push(dead_letter);
+    }
+    let request = json!({"topic": name, "records": originals});
+    clients.request("produce", request).await;
+    write_dead_letters(&scenario, dead_letters, "none").await;
+    commit(&scenario, name, name, 5).await;
+    commit(&scenario, "fw-archiver", &scenario.dead_letter_topic, 3).await;
+    start_consumer(&scenario, name, name).await;
+    scenario.apply_queue(json!({})).await;
+    scenario.until_open(5).await;
+    let user = User::in_namespace(name).await;
+    let warning = "Warning: 1 message failed before the queue was declared";
+    user.expect_output(&format!("replay {name} --limit 1 --yes"), 0, &[warning])
+        .await;
+
+    // The archiver has read two of the three whose originals are deleted.
+    let request = json!({"topic": name, "partition": 0, "before": 4});
+    clients.request("deleteRecords", request).await;
+    let replay = format!("replay {name} --allow-inexact-copies --yes");
+    let blocked = ["Blocked: 2 messages may have been resent", "fw-archiver"];
+    user.expect_output(&replay, 4, &blocked).await;
+    for flag in ["--skip-unsendable", "--allow PredatesQueue"] {
+        user.run(&format!("{replay} {flag}"), 0).await;
+    }
+    let expected = [0, 3, 4, 1, 2].map(|id| format!("copy of v{id}"));
+    assert_eq!(sent(&scenario).await, expected);
 }
 
 #[tokio::test]
@@ -215,14 +315,7 @@ async fn automatic_replay_finds_copies_from_just_before_the_queue() {
     // The new record has the key and value of the first message.
     scenario.base.clients.produce(name, 1, 1).await;
     start_consumer(&scenario, name, name).await;
-    // The queue's creation time is rounded down to a second.
-    let failed_at = jiff::Timestamp::now().as_second();
-    until(
-        "the next second",
-        async || jiff::Timestamp::now().as_second(),
-        |now| *now > failed_at,
-    )
-    .await;
+    until_next_second().await;
     scenario
         .apply_queue(json!({"autoReplay": {"delay": "1s"}}))
         .await;
@@ -237,11 +330,11 @@ async fn automatic_replay_finds_copies_from_just_before_the_queue() {
     let user = User::in_namespace(name).await;
     user.expect_output(
         &format!("preview {name}"),
-        0,
-        &["may have been handled", "--skip-republished"],
+        4,
+        &["1 message has a later copy", "2 messages without a copy"],
     )
     .await;
-    let filtered = user.run(&format!("preview {name} --contains v0"), 0).await;
+    let filtered = user.run(&format!("preview {name} --contains v0"), 4).await;
     user.expect_output(
         suggested_command(&filtered, "dismiss"),
         1,

@@ -158,7 +158,10 @@ async fn mistyped_rule_is_stopped_and_a_wrong_one_can_be_corrected() {
     assert!(!blocked.contains("redrive start"), "{blocked}");
     let preview =
         "kubectl redrive preview kr-edit-rules --where '.ts > 1790000000000' --edit '.curency = 1'";
-    let warned = user.shell(preview, 0).await;
+    user.shell(preview, 4).await;
+    let warned = user
+        .shell(&format!("{preview} --allow EditUnused"), 0)
+        .await;
     assert_contains(
         &warned,
         &["the nearest path is .currency", "(.ts | fromdateiso8601)"],

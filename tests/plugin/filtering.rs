@@ -92,16 +92,75 @@ async fn lists_replays_and_dismissals_select_alike() {
 }
 
 #[tokio::test]
+async fn mistyped_selection_or_edit_changes_nothing() {
+    let name = "mistyped";
+    let record = |value: Value| {
+        let headers = [["tenant".into(), base64("acme")]];
+        json!({"value": base64(&value.to_string()), "partition": 0, "headers": headers})
+    };
+    let failed = [0, 1, 2, 3].map(|id| record(json!({"id": id})));
+    let (scenario, user) = queue_with(name, json!({}), &failed).await;
+    scenario.start_consumer(accept()).await;
+    let healthy = record(json!({"id": 4, "iban": "CH93"}));
+    let request = json!({"topic": name, "records": [healthy]});
+    scenario.clients.request("produce", request).await;
+    scenario.until_open(name, 4).await;
+
+    for (command, cause) in [
+        (
+            "replay --exclude mistyped-1@2",
+            "no dead letter is for mistyped-1@2",
+        ),
+        (
+            "dismiss --exclude 0@1,0@20",
+            "the dead-letter topic has no 0@20",
+        ),
+        (
+            "dismiss --where '.ibna == null'",
+            "has .ibna (the nearest path is .iban)",
+        ),
+        (
+            r#"replay --where '$headers.tenat != "acme"'"#,
+            "--allow PathUnknown",
+        ),
+        (
+            "replay --remove-header tenat --set-header a=b",
+            "no message has the header tenat",
+        ),
+    ] {
+        let command = format!("{command} --yes {name}");
+        user.expect_output(&command, 4, &["Blocked:", cause]).await;
+    }
+    let manifest = json!({"action": "Dismiss", "selection": {"where": [".ibna == null"]}});
+    scenario.create_replay("manifest", manifest).await;
+    let (reason, status) = scenario.until_finished("manifest").await;
+    assert_eq!(reason, "Blocked");
+    assert!(matches!(&status.problems[..], [problem] if problem.is(ProblemKind::PathUnknown)));
+    assert_eq!(source_offsets(&user, name).await, [0, 1, 2, 3]);
+
+    // Only the source has `iban`, and a closed message may still be excluded.
+    for command in [
+        "dismiss --where '.id == 0 and .note == null' --allow PathUnknown",
+        "replay --where '.iban == null' --exclude mistyped-0@0,mistyped-0@2",
+    ] {
+        user.run(&format!("{command} --yes {name}"), 0).await;
+    }
+    let mut processed = scenario.clients.accepted(name).await;
+    processed.retain(|value| !value.contains("iban"));
+    assert_eq!(processed, [r#"{"id":1}"#, r#"{"id":3}"#]);
+}
+
+#[tokio::test]
 async fn mistakes_are_reported_without_payload_data_in_a_status() {
     let record =
         json!({"value": base64(r#"{"byCustomer": {"meier": {"iban": 1}}, "orderId": 7}"#)});
     let (scenario, user) = queue_with("where-typo", json!({}), &[record]).await;
     let nearest =
         "No scanned message has .iban (the nearest that exists is .byCustomer.meier.iban).";
-    for command in ["messages", "preview"] {
+    for (command, code) in [("messages", 0), ("preview", 4)] {
         user.expect_output(
             &format!("{command} where-typo --where '.iban == null'"),
-            0,
+            code,
             &[nearest],
         )
         .await;

@@ -30,7 +30,7 @@ async fn every_replayed_message_is_handled_once() {
         ("Message_Id={uuid}", "spelled slightly differently"),
     ] {
         let preview = format!("preview {name} --set-header '{header}'");
-        assert_contains(&user.run(&preview, 0).await, &[expected]);
+        assert_contains(&user.run(&preview, 4).await, &[expected]);
     }
     let replay = format!("replay {name} {NEW_IDS} --yes");
     user.run(&replay, 2).await;

@@ -172,7 +172,7 @@ async fn decide_first_start(
                 .preview
                 .problems
                 .into_iter()
-                .filter(|problem| problem.blocking);
+                .filter(|problem| problem.blocking && problem.concerns(spec.operation()));
             return Ok(Decision::Block(message, blocking.collect()));
         }
         if reason == Reason::NothingSelected && could_run_again(object) {

@@ -3,6 +3,7 @@
 pub(crate) mod avro;
 mod encryption;
 mod json;
+mod paths;
 pub(crate) mod protobuf;
 mod tags;
 

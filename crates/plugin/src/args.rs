@@ -28,7 +28,7 @@ pub use direct::{DIRECT_COMMANDS, DirectFlags, NEEDS_OPERATOR};
 pub use edit::{EditArgs, EditFlags};
 pub use filters::Filters;
 pub use name::{QUEUE_KINDS, TypedName, queue_kind, short_name};
-pub use replay::{Overrides, StepFlags, TargetFlags};
+pub use replay::{DismissalFlags, Overrides, StepFlags, TargetFlags};
 pub use values::distinct;
 pub use why::{TypedFilters, WhyArgs, flag_with_value};
 
@@ -465,9 +465,8 @@ pub struct ApproveArgs {
 pub struct DismissArgs {
     #[command(flatten)]
     pub queue: QueueArg,
-    /// Reason to record in the log
-    #[arg(long, value_name = "TEXT")]
-    pub reason: Option<String>,
+    #[command(flatten)]
+    pub flags: DismissalFlags,
     #[command(flatten)]
     pub filters: Filters,
     #[command(flatten)]
@@ -484,9 +483,8 @@ pub struct ReopenArgs {
     #[arg(value_parser = replay_name, conflicts_with = "dismissed_by")]
     pub dismissal: Option<String>,
 
-    /// Reason to record in the log
-    #[arg(long, value_name = "TEXT")]
-    pub reason: Option<String>,
+    #[command(flatten)]
+    pub flags: DismissalFlags,
 
     #[command(flatten)]
     pub filters: Filters,

@@ -102,7 +102,7 @@ impl<K: Kind> World<Actors<K>> {
             "action": "Replay",
             "canary": self.canary(),
             // The oracle expects a person to get every message that can be sent.
-            "allow": ["HeadersLost", "LedgerWasLost", "NewerRecordSameKey"],
+            "allow": ["HeadersLost", "LedgerWasLost", "NewerRecordSameKey", "PredatesQueue", "Republished"],
             "allowInexactCopies": true,
             "onUnsendable": "Skip",
         });

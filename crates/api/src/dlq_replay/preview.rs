@@ -213,6 +213,12 @@ impl Preview {
         }
     }
 
+    /// Whether any problem keeps the operation from starting.
+    pub fn blocks(&self, operation: super::Operation) -> bool {
+        let mut problems = self.problems.iter();
+        problems.any(|problem| problem.blocking && problem.concerns(operation))
+    }
+
     /// Whether messages were still failing when the preview was taken.
     pub fn is_failing_now(&self) -> bool {
         const RECENT_SECONDS: i64 = 30;

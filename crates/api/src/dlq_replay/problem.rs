@@ -6,7 +6,7 @@ mod tests;
 
 pub use kind::*;
 
-use super::Remedy;
+use super::{Operation, Remedy};
 use crate::text::pluralize;
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
@@ -92,12 +92,21 @@ impl Problem {
         self.name() == kind.name()
     }
 
+    /// Whether the problem applies to the operation. A dismissal or a reopening sends nothing.
+    pub fn concerns(&self, operation: Operation) -> bool {
+        let scope = ProblemKind::named(self.name()).map(ProblemKind::scope);
+        scope == Some(ProblemScope::Selection)
+            || matches!(operation, Operation::Preview | Operation::Replay)
+    }
+
     /// Whether the problem blocks, and every remedy for it needs another DLQReplay.
     pub fn needs_new_preview(&self) -> bool {
-        // An edit cannot be corrected in place.
-        let is_of_edit = self.is(ProblemKind::EditFailed) || self.is(ProblemKind::EditErases);
+        // Neither an edit nor a selection can be corrected in place.
+        let is_typed = self.is(ProblemKind::EditFailed)
+            || self.is(ProblemKind::EditErases)
+            || self.is(ProblemKind::ExclusionUnused);
         self.blocking
-            && (is_of_edit || !self.remedies.is_empty())
+            && (is_typed || !self.remedies.is_empty())
             && !self.remedies.iter().any(Remedy::keeps_preview)
     }
 

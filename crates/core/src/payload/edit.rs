@@ -6,6 +6,7 @@ mod header_check;
 mod tests;
 
 use self::header_check::HeaderCheck;
+pub use self::header_check::HeaderDoubt;
 use super::prepare::EDITED;
 use crate::api::dlq_query::{AnswerKey, NewValue};
 use crate::api::{self, HeaderEditError, NewHeader};
@@ -324,6 +325,7 @@ impl Editor {
             Findings {
                 typos: self.rules().map(edit::TypoCheck::new),
                 paths,
+                headers: HeaderCheck::new(&self.remove_headers),
                 ..Findings::default()
             }
             .into(),
@@ -405,12 +407,13 @@ impl Editor {
                     .map(|path| path.redacted()),
             );
         }
-        // With masks, no result may depend on a header's value.
-        if let Some(findings) = findings
-            && self.masks.is_empty()
-        {
+        if let Some(findings) = findings {
             let check = &mut findings.lock().headers;
-            check.observe(&self.set_headers, &editable.record);
+            // With masks, no result may depend on a header's value.
+            if self.masks.is_empty() {
+                check.observe_set(&self.set_headers, &editable.record);
+            }
+            check.observe_removed(&self.remove_headers, &editable.record);
         }
         let headers = self.edit_headers(&editable.record.headers, editable.dead_letter);
         // A header may hold a copy of a masked value, so the result must not show whether the new

@@ -12,6 +12,7 @@ pub mod samples;
 mod source_headers;
 mod subjects;
 
+pub use self::adoption::Adoption;
 pub use self::application::ObservedApplication;
 use self::audience::Audience;
 pub use self::groups::{GroupInfo, dead_letter_topic_of};
@@ -44,7 +45,7 @@ use crate::queue::topics::{
 };
 use crate::scan::newer_records::{NewerRecordSearch, Superseded};
 use crate::scan::result::ScanResult;
-use crate::scan::scanner::Scanner;
+use crate::scan::scanner::{CopiesOf, Scanner};
 use crate::scan::select::Matcher;
 use std::borrow::Cow;
 use std::collections::{BTreeMap, BTreeSet};
@@ -78,7 +79,7 @@ pub struct PreviewObservation {
     /// Set if an application writes the dead letters.
     pub application: Option<ObservedApplication>,
     /// Set if selected messages failed before the queue was declared.
-    pub adoption: Option<adoption::Adoption>,
+    pub adoption: Option<Adoption>,
     /// Whether the ledger or some of its entries are lost, and no user has accepted that.
     pub is_ledger_lost: bool,
     /// The requested bounds, even if retention has since deleted part of them.
@@ -234,8 +235,10 @@ pub async fn observe(
     let editor = edit
         .map(|(edit, key)| Editor::new(edit, key, &name, &queue.masks))
         .transpose()?;
-    let (scanner, skipped) =
+    let (mut scanner, skipped) =
         Box::pin(scan(&scope, matcher.clone(), editor, &past, spans.clone())).await?;
+    Box::pin(scanner.find_unknown_paths(clip(&full_spans(&log), &log))).await?;
+    let adoption = Box::pin(adoption::observe(queue, &mut scanner, is_automatic)).await?;
     let topics = scanner.classifier.topics;
     let mut scan = scanner.result;
     let layouts = &mut scan.keys.added_partitions;
@@ -268,8 +271,6 @@ pub async fn observe(
         Some(skipped) => skipped,
         None => superseded(&scope, &scan, &topics, &past.lineage).await?,
     };
-    let adoption =
-        adoption::observe_with_copies(queue, &scope, &past, &scan, (matcher, &spans)).await?;
     let partitions = partitions(&topics, &targets);
     let (audience, mut uncreatable_topics, verification, has_original_timestamps) = tokio::try_join!(
         Box::pin(Audience::observe(
@@ -404,6 +405,8 @@ async fn scan<'a>(
     let mut scanner = Scanner::new(scope, matcher.clone(), past).await?;
     if let Some(republished) = &republished {
         scanner.exclude(&republished.dead_letters).await?;
+    } else {
+        scanner.copies_of = CopiesOf::BeforeQueue;
     }
     let mut skipped = None;
     if matcher.skips_superseded() {

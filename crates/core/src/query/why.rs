@@ -9,6 +9,7 @@
 
 mod choose;
 mod comparison;
+mod copies;
 mod everyday;
 mod exceptions;
 mod leftovers;
@@ -26,6 +27,7 @@ pub use self::shared::SharedAnalyses;
 
 use self::choose::Choice;
 use self::comparison::Comparison;
+use self::copies::FailedContents;
 use self::load::Loader;
 use self::neighbors::SourceLogs;
 use self::outcomes::Outcomes;
@@ -170,10 +172,11 @@ impl Analyst<'_> {
             .commits()
             .map_or(0, |rule| rule.grace_period);
         if progress.retrying.is_some() && !explanation.causes.is_empty() {
-            let traffic = RecentTraffic {
+            let mut traffic = RecentTraffic {
                 snapshot,
                 matcher,
                 logs: &comparison.logs,
+                failed: FailedContents::new(&comparison.loaded, &comparison.choice.messages),
                 records_per_fetch,
                 unsettled_since: (grace_period > 0).then_some(started - grace_period),
             };

@@ -9,8 +9,22 @@ use crate::time::{Millis, to_second};
 const CURRENT_INCIDENT: Millis = 3_600_000;
 const MAX_READERS: usize = 5;
 
-/// Summarizes the dead letters from before a queue. The groups of the application's own framework
-/// are not other readers.
+/// Returns the other groups that read a dead-letter topic. Those of the application's own framework
+/// do not count.
+pub fn other_readers<'a>(
+    topic: &str,
+    group: &str,
+    readers: &'a [Reader],
+) -> impl Iterator<Item = &'a Reader> {
+    readers.iter().filter(move |reader| {
+        // Spring gives its dead-letter listener's group the same suffix as the topic.
+        let is_own = (reader.group.strip_prefix(group))
+            .is_some_and(|suffix| matches!(suffix, "-dlt" | ".DLT") || topic.ends_with(suffix));
+        reader.topics.contains(topic) && !is_own
+    })
+}
+
+/// Summarizes the dead letters from before a queue.
 pub fn topic_history(
     topic: &str,
     group: &str,
@@ -18,15 +32,7 @@ pub fn topic_history(
     oldest: Millis,
     readers: &[Reader],
 ) -> TopicHistory {
-    let readers = readers
-        .iter()
-        .filter(|reader| reader.topics.contains(topic))
-        .map(|reader| &reader.group);
-    let others = readers.filter(|id| {
-        // Spring gives its dead-letter listener's group the same suffix as the topic.
-        !id.strip_prefix(group)
-            .is_some_and(|suffix| matches!(suffix, "-dlt" | ".DLT") || topic.ends_with(suffix))
-    });
+    let others = other_readers(topic, group, readers).map(|reader| &reader.group);
     TopicHistory {
         topic: topic.into(),
         count,

@@ -9,7 +9,7 @@ use crate::kafka::record::{Header, Record};
 use crate::ledger::ReplayRef;
 use crate::message::Message;
 use crate::message::resolve::PayloadSource;
-use crate::payload::edit::{Applied, EditFailure, Editable, Editor, SharedFindings};
+use crate::payload::edit::{Applied, EditFailure, Editable, Editor, HeaderDoubt, SharedFindings};
 use crate::payload::prepare::{self, EDITED, TargetLimits};
 use crate::queue::scope::Scope;
 use crate::queue::topics::TopicInfo;
@@ -37,7 +37,7 @@ pub struct EditResult {
     pub too_large: PartitionSets,
     /// The part of `changed` that returned from a replay with another edit.
     pub changed_again: PartitionSets,
-    pub header_warnings: Vec<String>,
+    pub header_doubts: Vec<HeaderDoubt>,
     pub unchanged: PartitionSets,
     pub already_edited: PartitionSets,
     pub failed: PartitionSets,
@@ -236,7 +236,7 @@ impl EditTrial {
             .map(TypoCheck::typos)
             .unwrap_or_default();
         self.result.schema_warnings = findings.warnings.iter().cloned().collect();
-        self.result.header_warnings = findings.headers.warnings.iter().cloned().collect();
+        self.result.header_doubts = findings.headers.doubts();
         self.result.paths = findings.paths.iter().cloned().collect();
         Ok(())
     }

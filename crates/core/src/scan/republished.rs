@@ -17,6 +17,7 @@ use crate::message::resolve::VALUE_PART;
 use crate::message::resolve::{Fingerprint, KeyDigest, RecordInfo, fingerprint};
 use crate::time::Millis;
 use std::collections::{BTreeMap, HashMap};
+use std::ops::RangeInclusive;
 
 /// A record without a key is compared with the messages of this many keys that have its value.
 const MAX_KEYS: usize = 100;
@@ -24,8 +25,8 @@ const MAX_KEYS: usize = 100;
 #[derive(Clone, Debug, Default)]
 pub struct Republished {
     pub dead_letters: PartitionSets,
-    /// Whether some messages were not checked, because there are too many or their topic cannot be
-    /// read.
+    /// Whether some messages were not checked, because there are too many, their topic cannot be
+    /// read, or the search ended early.
     pub is_incomplete: bool,
 }
 
@@ -109,8 +110,14 @@ impl CopySearch {
     }
 
     /// Reads every partition of the sources from the oldest message to its end, because a script
-    /// may partition differently.
-    pub async fn run(self, classifier: &Classifier<'_>) -> Result<Republished, ScanError> {
+    /// may partition differently. The limit is in bytes and not in time, so that a replay's start
+    /// finds every copy that its preview did.
+    pub async fn run(
+        self,
+        classifier: &Classifier<'_>,
+        max_bytes: usize,
+    ) -> Result<Republished, ScanError> {
+        let mut bytes = 0;
         let scope = classifier.scope;
         let mut found = Republished {
             is_incomplete: self.is_incomplete,
@@ -179,7 +186,12 @@ impl CopySearch {
                 Order::ByTime,
             );
             while let Some(batch) = reader.next_batch().await {
+                if bytes > max_bytes {
+                    found.is_incomplete = true;
+                    return Ok(found);
+                }
                 for record in batch? {
+                    bytes += record.size();
                     wanted.match_record(classifier, &name, &record, &mut found.dead_letters);
                 }
             }
@@ -222,13 +234,10 @@ impl WantedInTopic {
 
     /// Removes the oldest message that the record may be a copy of.
     fn take_copied(&mut self, record: &Record) -> Option<Wanted> {
-        let first = fingerprint(record);
-        let mut last = first;
-        if record.key.is_none() {
-            last[VALUE_PART..].fill(u8::MAX);
-        }
-
-        let mut candidates = self.by_content.range_mut(first..=last).take(MAX_KEYS);
+        let mut candidates = self
+            .by_content
+            .range_mut(copied_contents(record))
+            .take(MAX_KEYS);
         let (content, message) = candidates.find_map(|(content, messages)| {
             Some((*content, messages.pop_if(|oldest| oldest.precedes(record))?))
         })?;
@@ -237,6 +246,16 @@ impl WantedInTopic {
         }
         Some(message)
     }
+}
+
+/// Returns the fingerprints of the messages that the record may be a copy of.
+pub fn copied_contents(record: &Record) -> RangeInclusive<Fingerprint> {
+    let first = fingerprint(record);
+    let mut last = first;
+    if record.key.is_none() {
+        last[VALUE_PART..].fill(u8::MAX);
+    }
+    first..=last
 }
 
 #[cfg(test)]

@@ -20,11 +20,11 @@ use super::record_summary::NamedSchemas;
 use super::republished::Republished;
 use super::select::Filter;
 use super::select::misses::Misses;
-use crate::api::{FilterReport, Reopening};
+use crate::api::{FilterReport, MissingPath, Reopening};
 use crate::format::Format;
 use crate::kafka::offset_set::{OffsetSet, PartitionSets};
 use crate::kafka::{Coordinates, TopicPartition};
-use crate::ledger::dead_letter::{Cause, DeadLetter, Source, Suspicion};
+use crate::ledger::dead_letter::{Cause, DeadLetter, DeadLetterId, Source, Suspicion};
 use crate::ledger::{Action, FoundOriginal, FoundOriginals, Position, PositionSet};
 use crate::message::belonging::PositionDoubt;
 use crate::message::identity::MessageSet;
@@ -74,6 +74,12 @@ pub struct Findings {
     pub null_copy: bool,
     /// The message failed before the queue was declared.
     pub predates_queue: bool,
+    /// The message predates the queue, and the user has not asked for it as one that is closed,
+    /// unconfirmed or reopened. A script's copy would make its replay a duplicate.
+    pub may_be_resent: bool,
+    /// The message may have been resent, and the source no longer reaches back to its failure. A
+    /// copy may have expired.
+    pub predates_source: bool,
     /// The record at the source position contradicts the dead letter, and the topic is not known to
     /// have been recreated.
     pub misplaced: bool,
@@ -130,6 +136,8 @@ pub struct ScanResult {
     /// The selected messages that failed before the queue was declared, and the time of the oldest.
     pub before_queue: PartitionSets,
     pub oldest_before_queue: Option<i64>,
+    /// See [`Findings::predates_source`].
+    pub before_source: PartitionSets,
     /// The messages that `skipRepublished` left out, if it is set.
     pub republished: Option<Republished>,
     pub breakdown: Breakdown,
@@ -147,6 +155,10 @@ pub struct Matching {
     /// Source addresses in the selection that no dead letter has, with the filter that each belongs
     /// to.
     pub unmatched_addresses: Vec<(Filter, Coordinates)>,
+    /// The start of each range of `excludeOffsets` that holds no dead letter of the group.
+    pub unmatched_exclusions: Vec<DeadLetterId>,
+    /// The paths of `where` that no dead letter, schema or sample of the source has.
+    pub unknown_paths: Vec<MissingPath>,
 }
 
 /// Where the selected messages can be read from.
@@ -315,6 +327,9 @@ impl ScanResult {
                 .into_iter()
                 .chain([dead_letter.timestamp])
                 .min();
+        }
+        if findings.predates_source {
+            insert(&mut self.before_source, dead_letter);
         }
         self.breakdown.add(dead_letter, message.main_topic());
         if self.samples.len() < MAX_SAMPLES {

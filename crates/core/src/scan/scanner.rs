@@ -10,6 +10,7 @@ mod exclusions;
 pub mod incremental;
 mod limit;
 mod matching;
+mod paths;
 mod siblings;
 mod skipping;
 #[cfg(test)]
@@ -79,9 +80,19 @@ pub struct Scanner<'a> {
     named: PositionSet,
     shared_originals: siblings::SharedOriginals,
     shifts: Shifts,
-    /// Set while the scan looks for republished messages.
-    copies: Option<CopySearch>,
+    pub copies_of: CopiesOf,
+    /// The selected messages that `copies_of` names.
+    pub copies: CopySearch,
     pub result: ScanResult,
+}
+
+/// Which of the selected messages a scan collects, so that the source can be searched for copies.
+#[derive(Clone, Copy)]
+pub enum CopiesOf {
+    None,
+    /// See [`Findings::may_be_resent`](super::result::Findings::may_be_resent).
+    BeforeQueue,
+    All,
 }
 
 /// What a scan needs of a dead letter's record besides the parsed headers.
@@ -138,7 +149,8 @@ impl<'a> Scanner<'a> {
             named: PositionSet::default(),
             shared_originals: Default::default(),
             shifts: Shifts::default(),
-            copies: None,
+            copies_of: CopiesOf::None,
+            copies: CopySearch::default(),
             result: ScanResult::default(),
         })
     }
@@ -149,7 +161,7 @@ impl<'a> Scanner<'a> {
     }
 
     pub async fn scan(&mut self, spans: Vec<Span>) -> Result<(), ScanError> {
-        self.scan_excluded(&spans).await?;
+        let excluded = self.scan_excluded(&spans).await?;
         if self.matcher.reads_only_addressed() {
             self.select(&self.matcher.addressed(&spans), &PartitionSets::new())
                 .await?;
@@ -161,6 +173,7 @@ impl<'a> Scanner<'a> {
                 self.select(&spans, &PartitionSets::new()).await?;
             }
         }
+        self.result.matching.unmatched_exclusions = self.matcher.unmatched_exclusions(&excluded);
         self.result.matching.misses.similar_header = self.content.similar_header();
         self.result.matching.filters = self
             .content
@@ -258,7 +271,7 @@ impl<'a> Scanner<'a> {
         self.shared_originals.selected.clear();
         self.shifts = Shifts::default();
         self.survey = self.is_surveying.then(Survey::default);
-        self.copies = self.copies.as_ref().map(|_| CopySearch::default());
+        self.copies = CopySearch::default();
         if let Some(edit) = &mut self.edit {
             edit.start_over();
         }
@@ -449,19 +462,21 @@ impl<'a> Scanner<'a> {
                     self.shared_originals.selected.insert(original.at.clone());
                 }
                 self.note_if_unproven(message);
-                if let (Some(copies), Some(record)) = (&mut self.copies, &record) {
-                    copies.insert(
-                        message,
-                        &record.info,
-                        self.classifier.scope.routing().fixed_target(),
-                    );
-                }
                 let topic = message.dead_letter.source.stored_at().topic.as_str();
                 let main_topic = message.main_topic();
                 if !limits.are_for(topic, main_topic) {
                     limits = self.source_limits(topic, main_topic);
                 }
                 let findings = self.examine(message, &content, record, &originals, &limits);
+                let is_searched = match self.copies_of {
+                    CopiesOf::None => false,
+                    CopiesOf::BeforeQueue => findings.may_be_resent,
+                    CopiesOf::All => true,
+                };
+                if is_searched && let Some(record) = &record {
+                    let target = self.classifier.scope.routing().fixed_target();
+                    self.copies.insert(message, &record.info, target);
+                }
                 self.result.add(message, findings);
                 selected.push(&message.dead_letter);
                 if let Some(edit) = &mut self.edit {

@@ -10,8 +10,8 @@ use crate::api::{self, Cause, ClosedState, Remedy, Setting, SpecField};
 use crate::error::ParseSelectionError;
 use crate::kafka::offset_set::PartitionSets;
 use crate::kafka::{Coordinates, Span};
-use crate::ledger::dead_letter::DeadLetter;
 use crate::ledger::dead_letter::Source;
+use crate::ledger::dead_letter::{DeadLetter, DeadLetterId};
 use crate::ledger::{Lineage, PositionSet, dead_letter};
 use crate::message::{Message, Retry, State};
 use redrive_payload::{RawSearch, Search};
@@ -141,6 +141,15 @@ impl Matcher {
             },
             ..self.clone()
         }
+    }
+
+    /// Returns a matcher that applies only `where`, to messages in any state.
+    pub fn only_where(&self) -> Result<Self, ParseSelectionError> {
+        Self::new(Some(&api::Selection {
+            r#where: self.selection.r#where.clone(),
+            include_replayed: true,
+            ..api::Selection::default()
+        }))
     }
 
     pub fn remainder_of(&self) -> Option<&str> {
@@ -288,6 +297,11 @@ impl Matcher {
                     .map(move |at| (filter, at))
             })
             .collect()
+    }
+
+    /// Returns the start of each range of `excludeOffsets` that has none of the `seen` dead letters.
+    pub fn unmatched_exclusions(&self, seen: &PartitionSets) -> Vec<DeadLetterId> {
+        self.excluded.unmatched_dead_letters(seen)
     }
 
     fn matches_topic(&self, source: &Source) -> bool {

@@ -43,9 +43,11 @@ pub(super) fn reason_not_to_start(
                        preview with selection.state: Dismissed";
         return Some((Reason::SelectionChanged, message.into()));
     }
-    // The remaining problems concern sending, and a dismissal sends nothing.
+    // A dismissal sends nothing, so only a problem with its selection can block it.
     if spec.action == Action::Dismiss {
-        return None;
+        let message = "nothing is dismissed or reopened, because the selection looks mistyped";
+        let is_blocked = planned.preview.blocks(spec.operation());
+        return is_blocked.then(|| (Reason::Blocked, message.into()));
     }
     if planned
         .preview

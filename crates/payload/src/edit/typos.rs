@@ -19,6 +19,8 @@ pub struct Typo {
     pub path: String,
     pub nearest: Option<String>,
     pub effect: TypoEffect,
+    /// Whether messages have the path in another spelling, which the rules do not read.
+    pub is_misspelled: bool,
 }
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -55,22 +57,24 @@ impl TypoCheck {
         } = &self.usage;
         let classify = |missing: &MissingPath| {
             let is_read = read.contains(&missing.path);
+            // A rule that reads the similar field renames it.
+            let respelling = missing.respelling();
+            let is_misspelled = respelling.is_some_and(|similar| !read.contains(similar));
             let effect = if is_read && self.erases && copied.contains(&missing.path) {
                 TypoEffect::Erases
             } else if is_read && !written.contains(&missing.path) {
                 TypoEffect::ReadsNull
+            } else if is_misspelled {
+                TypoEffect::AddsField
             } else {
-                // A rule that reads the similar field renames it.
-                missing
-                    .respelling()
-                    .filter(|similar| !read.contains(similar))
-                    .map(|_| TypoEffect::AddsField)?
+                return None;
             };
             let nearest = missing.public_nearest().map(|path| path.redacted());
             Some(Typo {
                 path: missing.path.redacted(),
                 nearest,
                 effect,
+                is_misspelled,
             })
         };
         self.coverage

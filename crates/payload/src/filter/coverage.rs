@@ -3,7 +3,7 @@
 
 use super::path::{Path, Root, Step, is_identifier};
 use super::{Filter, eval};
-use crate::{DecodedMessage, Value};
+use crate::{DecodedMessage, Schema, Value};
 
 const MAX_PATHS: usize = 32;
 /// Every one of the first messages is searched for similar paths, and later only one in
@@ -59,6 +59,15 @@ impl Coverage {
                 Ok(root) => !missing.is_in(&root),
                 Err(_) => true,
             });
+    }
+
+    /// Also counts a path as seen if the schema of the message's value declares it.
+    pub fn observe_schema(&mut self, message: &DecodedMessage<'_>) {
+        self.unseen.retain(|MissingPath { path, .. }| {
+            let is_declared =
+                |schema: &Schema| schema.declares(&path.steps, message.value().body.message);
+            path.root != Root::Value || !message.value_schema().is_some_and(is_declared)
+        });
     }
 
     /// The paths that no observed message has.

@@ -1,6 +1,6 @@
 //! Checks an edited value against its JSON Schema. Nothing is ever fetched.
 
-use std::collections::{BTreeSet, HashSet};
+use std::collections::{BTreeSet, HashMap, HashSet};
 use std::error::Error;
 use std::fmt;
 use std::sync::OnceLock;
@@ -20,6 +20,8 @@ pub struct JsonSchema {
     references: Vec<SchemaFile>,
     /// The validators are compiled for the first edit, and are `None` if the schema is not valid.
     validators: OnceLock<Option<Validators>>,
+    /// The parsed files by name, without those that are not JSON.
+    files: OnceLock<HashMap<String, Json>>,
 }
 
 struct Validators {
@@ -37,7 +39,22 @@ impl JsonSchema {
             text: text.into(),
             references: references.into(),
             validators: OnceLock::new(),
+            files: OnceLock::new(),
         }
+    }
+
+    /// Returns a file that the schema refers to, or the schema itself for the empty name.
+    pub fn file(&self, name: &str) -> Option<&Json> {
+        let parse = |(name, text): (&str, &String)| {
+            let json = serde_json::from_str(text.trim_start_matches('\u{feff}')).ok()?;
+            Some((name.to_owned(), json))
+        };
+        let files = self.files.get_or_init(|| {
+            let references = self.references.iter();
+            let texts = references.map(|file| (file.name.as_str(), &file.text));
+            texts.chain([("", &self.text)]).filter_map(parse).collect()
+        });
+        files.get(name)
     }
 
     /// Fails if the edit breaks the schema. Otherwise returns the warnings, which hold no payload
@@ -72,7 +89,7 @@ impl JsonSchema {
     }
 
     fn compile(&self) -> Option<Validators> {
-        let schema: Json = serde_json::from_str(self.text.trim_start_matches('\u{feff}')).ok()?;
+        let schema = self.file("")?;
         let (sender, unresolved) = mpsc::channel();
         let build = |checks_formats| {
             let mut options = jsonschema::options().should_validate_formats(checks_formats);
@@ -84,7 +101,7 @@ impl JsonSchema {
                 files: self.references.clone(),
                 unresolved: sender.clone(),
             };
-            options.with_retriever(references).build(&schema).ok()
+            options.with_retriever(references).build(schema).ok()
         };
         Some(Validators {
             without_formats: build(false)?,

@@ -160,6 +160,28 @@ impl Overrides {
     }
 }
 
+/// The overrides of a dismissal or a reopening.
+#[derive(Args)]
+pub struct DismissalFlags {
+    /// Reason to record in the log
+    #[arg(long, value_name = "TEXT")]
+    reason: Option<String>,
+    /// Go ahead despite this type of problem, which a blocked preview names
+    #[arg(long, value_name = "PROBLEM", value_parser = [ProblemKind::PathUnknown.name()])]
+    allow: Vec<String>,
+}
+
+impl DismissalFlags {
+    pub fn apply(&self, spec: &mut DLQReplaySpec) {
+        Overrides {
+            reason: self.reason.clone(),
+            allow: self.allow.clone(),
+            ..Overrides::default()
+        }
+        .apply(spec);
+    }
+}
+
 fn allowable_problems() -> PossibleValuesParser {
     PossibleValuesParser::new(ProblemKind::allowable().map(ProblemKind::name))
 }

@@ -104,11 +104,7 @@ pub async fn page(
         context.missing_permission(Permission::ReadMessages, name),
         async { unless_forbidden(cluster.queue(name).await) }
     )?;
-    let problems = if sends_nothing {
-        Vec::new()
-    } else {
-        problems::list(spec, preview)
-    };
+    let problems = problems::list(spec, preview, intent);
     let outdated = version::ensure_spec_applied(replay)
         .err()
         .map(|failure| failure.message);
@@ -232,12 +228,13 @@ fn start_command(
     problems: &[ProblemPanel],
     intent: Operation,
 ) -> String {
-    let flags = match intent {
-        Operation::Dismiss => " --dismiss".into(),
-        Operation::Reopen => " --reopen".into(),
-        Operation::Preview | Operation::Replay => problems::as_flags(problems),
+    let action = match intent {
+        Operation::Dismiss => " --dismiss",
+        Operation::Reopen => " --reopen",
+        Operation::Preview | Operation::Replay => "",
     };
-    format!("start {name}{}{flags}", preview.token_flag())
+    let flags = problems::as_flags(problems);
+    format!("start {name}{}{action}{flags}", preview.token_flag())
 }
 
 fn received(replay: &DLQReplay, preview: &Preview, denial: Option<String>) -> Option<Received> {

@@ -4,7 +4,7 @@ use super::view;
 use crate::failure::sentence;
 use crate::views::problems::{self, ProblemView};
 use redrive_api::{
-    DLQReplaySpec, KeyHash, Preview, Problem, ProblemKind, Remedy, Setting, SpecField,
+    DLQReplaySpec, KeyHash, Operation, Preview, Problem, ProblemKind, Remedy, Setting, SpecField,
 };
 use std::collections::BTreeSet;
 
@@ -62,8 +62,9 @@ impl Acknowledgment {
     }
 }
 
-pub fn list(spec: &DLQReplaySpec, preview: &Preview) -> Vec<ProblemPanel> {
+pub fn list(spec: &DLQReplaySpec, preview: &Preview, operation: Operation) -> Vec<ProblemPanel> {
     let mut panels: Vec<_> = problems::of_preview(preview)
+        .filter(|view| view.problem.concerns(operation))
         .map(|view| ProblemPanel::new(&view, spec))
         .collect();
     panels.sort_by_key(|panel| (panel.is_warning(), !panel.is_unresolvable()));

@@ -143,7 +143,6 @@ impl<'a> Launch<'a> {
             cluster, printer, ..
         } = self.session;
         let is_older = status::is_previewed(&object);
-        let stop_if_blocked = self.operation == Operation::Replay;
         let mut ready = await_preview(cluster, object).await?;
         let proposal = if ready.spec.canary.max_returned.is_zero() {
             None
@@ -163,7 +162,7 @@ impl<'a> Launch<'a> {
             && let Some(preview) = &mut status.preview
         {
             problems::forget_momentary(preview);
-            if stop_if_blocked {
+            if preview.blocks(self.operation) {
                 Box::pin(forget_fixed_blocks(cluster, &ready.spec, preview)).await?;
             }
         }
@@ -196,13 +195,11 @@ impl<'a> Launch<'a> {
         }
         // If only some messages are blocked, a person is asked about the others.
         let others = match preview::startable(&ready) {
-            Some(shown) if stop_if_blocked && self.is_dialog() => {
-                problems::unblocked_messages(shown)
-            }
+            Some(shown) if self.is_dialog() => problems::unblocked_messages(shown),
             _ => None,
         };
         let Some(shown) = preview::startable(&ready)
-            .filter(|shown| others.is_some() || !(stop_if_blocked && status::is_blocked(shown)))
+            .filter(|shown| others.is_some() || !shown.blocks(self.operation))
         else {
             let page = self.describe(&ready).await?;
             return printer

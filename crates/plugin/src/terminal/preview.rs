@@ -104,11 +104,10 @@ pub fn describe(
         page.verbatim(format!("Where: {expression}"));
     }
     if operation != Operation::Replay {
-        // Nothing is sent, so of the problems only this one applies.
         for problem in preview
             .problems
             .iter()
-            .filter(|problem| problem.is(ProblemKind::ExclusionUnused))
+            .filter(|problem| problem.concerns(operation))
         {
             add_problem(&mut page, cluster, &ProblemView::new(problem));
         }

@@ -6,8 +6,7 @@ use super::previewing::{await_preview, discard};
 use super::{Exit, Session, control, filter_notes, preview, sample};
 use crate::api::{Cluster, narrow_remainder, status};
 use crate::args::{
-    DismissArgs, Filters, Overrides, ReopenArgs, ReplayFlags, RestArgs, ScriptFlags, StartArgs,
-    TypedName,
+    DismissArgs, Filters, ReopenArgs, ReplayFlags, RestArgs, ScriptFlags, StartArgs, TypedName,
 };
 use crate::failure::{Failure, FailureKind};
 use crate::signals::Interrupt;
@@ -85,11 +84,7 @@ pub async fn replay(
 
 pub async fn dismiss(session: &Session, args: &DismissArgs) -> Result<Exit, Failure> {
     let mut spec = selection_spec(session, &args.queue.name, &args.filters).await?;
-    Overrides {
-        reason: args.reason.clone(),
-        ..Overrides::default()
-    }
-    .apply(&mut spec);
+    args.flags.apply(&mut spec);
     Launch::new(session, Operation::Dismiss, args.script)
         .preview_and_run(spec)
         .await
@@ -114,11 +109,7 @@ pub async fn reopen(session: &Session, args: &ReopenArgs) -> Result<Exit, Failur
     };
     let mut spec = selection_spec(session, &args.queue.name, &filters).await?;
     spec.reopen = true;
-    Overrides {
-        reason: args.reason.clone(),
-        ..Overrides::default()
-    }
-    .apply(&mut spec);
+    args.flags.apply(&mut spec);
     Launch::new(session, Operation::Reopen, args.script)
         .preview_and_run(spec)
         .await

@@ -277,7 +277,8 @@ fn choose(answer: &WhyAnswer) -> Option<(BTreeSet<usize>, CauseSelection)> {
         })
 }
 
-/// Nobody reads the warnings here, so only those pass that an automatic replay would ignore.
+/// Nobody reads the warnings here, so only those pass that an automatic replay would ignore. Age
+/// passes too, because the preview blocks on any evidence that an old message was resent.
 fn needs_a_person(problem: &Problem, spec: &DLQReplaySpec) -> bool {
     let is_harmless = |kind: &ProblemKind| {
         problem.is(*kind)
@@ -286,7 +287,8 @@ fn needs_a_person(problem: &Problem, spec: &DLQReplaySpec) -> bool {
     };
     let skips_superseded = spec.selection.as_ref().is_some_and(|it| it.skip_superseded);
     let is_skipped = skips_superseded && problem.is(ProblemKind::Superseded);
-    problem.blocking || !(is_skipped || ProblemKind::ALL.iter().any(is_harmless))
+    let is_only_old = problem.is(ProblemKind::PredatesQueue);
+    problem.blocking || !(is_skipped || is_only_old || ProblemKind::ALL.iter().any(is_harmless))
 }
 
 /// Applies a remedy that makes the replay send less. Returns how many messages it leaves out.

@@ -10,6 +10,8 @@ pub enum ProblemScope {
     Messages,
     /// The replay as a whole.
     Replay,
+    /// Which messages are selected, so the problem concerns a dismissal too.
+    Selection,
 }
 
 /// What a problem means for a user's replay.
@@ -214,8 +216,11 @@ problems! {
     LedgerIsLost: Messages, Warns, Holds;
     /// `status.preview.received` has the details.
     ReceivedSince: Messages, Warns, Holds;
-    PredatesQueue: Messages, Warns, Holds,
+    PredatesQueue: Messages, Guards, Holds,
         held: "<it|they> failed before the queue was declared, and may have been handled already";
+    /// The source has a later copy of a message from before the queue, or `skipRepublished` has
+    /// found one.
+    Republished: Messages, Guards, Holds;
     Reopened: Messages, Warns, Holds,
         remedies: [Exclude],
         held: "<it was|they were> dismissed and reopened, and may have been handled already";
@@ -233,6 +238,14 @@ problems! {
         held: "<its|their> transaction was aborted";
     NoLiveConsumers: Messages, Warns, Waits;
     KeyOrder: Messages, Warns, Waits;
+
+    // Mistakes in what a user has typed.
+
+    /// An offset or a source address of the selection matches no dead letter.
+    ExclusionUnused: Selection, Blocks, Waits;
+    /// A filter reads a path that no dead letter, schema or sample of the source has.
+    PathUnknown: Selection, Guards, Waits;
+    EditUnused: Replay, Guards, Waits;
 
     // Problems that stop any replay.
 
@@ -306,12 +319,8 @@ problems! {
     // Warnings that are only advice.
 
     PayloadExpiresSoon: Replay, Warns, Sends;
-    /// An offset or a source address of the selection matches no dead letter.
-    ExclusionUnused: Replay, Warns, Sends;
-    EditUnused: Replay, Warns, Sends;
     AllowedReaders: Replay, Warns, Sends;
     ExactCopy: Replay, Warns, Sends;
-    Republished: Replay, Warns, Sends;
     // This applies to every replay of a Streams application, so the policy's author has
     // accepted it.
     RepeatsEffects: Replay, Warns, Sends;

@@ -63,7 +63,7 @@ fn automatic_replay_never_sends_what_blocks_a_user() {
 #[test]
 fn only_specific_messages_are_held_or_excluded() {
     for kind in ProblemKind::ALL {
-        if kind.scope() == ProblemScope::Replay {
+        if kind.scope() != ProblemScope::Messages {
             assert_ne!(
                 kind.automatic_handling(),
                 AutomaticHandling::Holds,

@@ -17,6 +17,7 @@ mod readers;
 mod replay_topic;
 mod rule;
 mod safety;
+mod selection;
 mod subjects;
 mod warnings;
 
@@ -69,6 +70,7 @@ const RULES: &[Rule] = &[
     newer_records::updated,
     warnings::ledger_was_lost,
     warnings::received_since,
+    history::has_later_copy,
     history::predates_queue,
     history::reopened,
     originals::not_found,
@@ -109,8 +111,8 @@ const RULES_IF_SELECTED: &[Rule] = &[
     warnings::locks_expired,
     partitioning::keys_change_partition,
     warnings::timestamps_implausible,
-    warnings::exclusion_unused,
-    warnings::source_address_unmatched,
+    selection::address_unmatched,
+    selection::path_unknown,
     partitioning::tolerance_reorders_keys,
     warnings::original_timestamps,
     edits::edit_unused,
@@ -204,7 +206,7 @@ fn offer_override(found: Finding) -> Problem {
     }
     let description = match found.kind.scope() {
         ProblemScope::Messages => "send <it|them> anyway",
-        ProblemScope::Replay => "go ahead anyway",
+        ProblemScope::Replay | ProblemScope::Selection => "go ahead anyway",
     };
     let allow = SpecField::Allow.to(found.kind.name());
     found.problem.with_remedy(Remedy::set(description, [allow]))

@@ -457,3 +457,63 @@ fn compacted_with_consumer() -> PreviewObservation {
     });
     observed
 }
+
+#[test]
+fn only_evidence_blocks_messages_from_before_the_queue() {
+    use ProblemKind::{PredatesQueue, Republished};
+    const WEEK: i64 = 7 * 86_400_000;
+    let findings = |copies, read, is_incomplete, is_automatic| {
+        let mut observed = samples::observed(&[("orders", 0..10)]);
+        observed.scan.before_queue = sets(0..10);
+        observed.adoption = Some(crate::preview::observe::Adoption {
+            declared_at: WEEK,
+            history: crate::queue::adoption::topic_history("dlq.orders", "orders", 10, 0, &[]),
+            has_resent: false,
+            copies: crate::scan::republished::Republished {
+                dead_letters: sets(0..copies),
+                is_incomplete,
+            },
+            read_by_others: sets(0..read),
+        });
+        let preview = planned_for(is_automatic, &json!({}), &observed).preview;
+        let found = preview.problems.iter().filter_map(|problem| {
+            let kind = ProblemKind::named(problem.name())?;
+            let is_about_age = matches!(kind, PredatesQueue | Republished);
+            is_about_age.then_some((kind, problem.messages, problem.blocking))
+        });
+        Vec::from_iter(found)
+    };
+    for is_incomplete in [false, true] {
+        assert_eq!(
+            findings(0, 0, is_incomplete, false),
+            [(PredatesQueue, 10, false)]
+        );
+        assert_eq!(
+            findings(2, 5, is_incomplete, false),
+            [
+                (PredatesQueue, 3, true),
+                (Republished, 2, true),
+                (PredatesQueue, 5, false)
+            ]
+        );
+    }
+    assert_eq!(findings(2, 5, false, true), [(PredatesQueue, 10, false)]);
+}
+
+#[test]
+fn mistyped_selection_blocks_a_dismissal_but_no_automatic_run() {
+    let mut observed = samples::observed(&[("orders", 0..5)]);
+    observed.scan.records.too_large = sets(0..1);
+    let blocks = |observed: &PreviewObservation| {
+        let preview = planned(&json!({}), observed).preview;
+        preview.blocks(api::Operation::Dismiss)
+    };
+    let at = crate::kafka::Coordinates::new("orders", 1, 2);
+    observed.scan.matching.unmatched_addresses = vec![(select::Filter::SourceOffsets, at.clone())];
+    assert!(!blocks(&observed));
+
+    observed.scan.matching.unmatched_addresses = vec![(select::Filter::ExcludeSourceOffsets, at)];
+    assert!(blocks(&observed));
+    let automatic = planned_for(true, &json!({}), &observed);
+    assert_eq!(problem(&automatic, ProblemKind::ExclusionUnused), None);
+}

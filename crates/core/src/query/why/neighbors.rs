@@ -229,7 +229,7 @@ impl SourceLogs {
         logs.map(|(index, log)| (index, &log.partition, log.processed.clone()))
     }
 
-    fn is_replayed(&self, position: Position) -> bool {
+    pub fn is_replayed(&self, position: Position) -> bool {
         self.logs[position.partition]
             .replayed
             .contains(position.offset)

@@ -1,6 +1,7 @@
 //! Reads the source backward from where the group is, until it is clear which causes are fixed or a
 //! limit is reached.
 
+use super::copies::FailedContents;
 use super::load::MAX_CLOCK_SKEW;
 use super::neighbors::SourceLogs;
 use super::payload::{FetchBudget, Payload};
@@ -30,6 +31,7 @@ pub struct RecentTraffic<'a> {
     pub snapshot: &'a Snapshot<'a>,
     pub matcher: &'a Matcher,
     pub logs: &'a SourceLogs,
+    pub failed: FailedContents,
     pub records_per_fetch: usize,
     /// The records from this time on may have failed without having a dead letter yet.
     pub unsettled_since: Option<Millis>,
@@ -37,7 +39,7 @@ pub struct RecentTraffic<'a> {
 
 impl RecentTraffic<'_> {
     /// The causes are useful without this, so an error only leaves the check with less evidence.
-    pub async fn add_to(&self, check: &mut RecoveryCheck) {
+    pub async fn add_to(&mut self, check: &mut RecoveryCheck) {
         let group = self.snapshot.scope.group;
         match timeout(TIMEOUT, self.read(check)).await {
             Ok(Ok(())) => {}
@@ -48,7 +50,7 @@ impl RecentTraffic<'_> {
         }
     }
 
-    async fn read(&self, check: &mut RecoveryCheck) -> Result<(), ScanError> {
+    async fn read(&mut self, check: &mut RecoveryCheck) -> Result<(), ScanError> {
         let fetcher = Fetcher::read_committed(self.snapshot.scope.settings);
         let mut unread = self.settled().await?;
         for partition in unread
@@ -106,7 +108,7 @@ impl RecentTraffic<'_> {
     /// Adds nothing and returns false if the records are too large, because one that is left out
     /// could be a failure.
     async fn add_round(
-        &self,
+        &mut self,
         fetcher: &Fetcher,
         positions: Vec<Position>,
         check: &mut RecoveryCheck,
@@ -142,6 +144,10 @@ impl RecentTraffic<'_> {
         for (position, topic, record) in records {
             turn.yield_if_over().await;
             let has_failed = self.logs.has_failed(position, &record);
+            let may_be_copy = !has_failed && !self.logs.is_replayed(position);
+            if may_be_copy && self.failed.take_copy(&record, scope.format) {
+                continue;
+            }
             let is_in_future = record.timestamp > now() + MAX_CLOCK_SKEW;
             let produced = if is_in_future { 0 } else { record.timestamp };
             let payload = Payload::decode(&decoder, scope.masks, topic, record);

@@ -58,7 +58,7 @@ impl<'a> Scanner<'a> {
     ) -> Result<ClassifiedBatch, ScanError> {
         let (dead_letters, contents): (Vec<_>, Vec<_>) = candidates.into_iter().unzip();
         let loaded = self.classifier.load(&dead_letters).await?;
-        let options = self.summary_options(&contents);
+        let options = self.summary_options(&dead_letters, &contents);
         if let Some(edit) = &mut self.edit {
             edit.forget_originals();
         }
@@ -110,7 +110,7 @@ impl<'a> Scanner<'a> {
     ) -> Result<Prefetch<'a>, ScanError> {
         let (dead_letters, contents): (Vec<_>, Vec<_>) = candidates.into_iter().unzip();
         let loaded = self.classifier.load(&dead_letters).await?;
-        let options = self.summary_options(&contents);
+        let options = self.summary_options(&dead_letters, &contents);
         let plan = self
             .classifier
             .plan_fetch(loaded, &dead_letters, Fetch::All);

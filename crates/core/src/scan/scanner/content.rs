@@ -56,6 +56,8 @@ pub struct ContentScan {
     has_payload_filters: bool,
     negates_items: bool,
     reads_malformed: bool,
+    /// Set if the scan only looks for paths, also in the records' schemas, and matches nothing.
+    only_seeks_paths: bool,
     /// The parts that the filters may decode.
     parts: Vec<Part>,
     decoder: Decoder,
@@ -110,6 +112,7 @@ impl ContentScan {
                 .iter()
                 .any(redrive_payload::Filter::negates_items),
             reads_malformed: paths.any(|path| path.root == Root::Malformed),
+            only_seeks_paths: false,
             parts: [Part::Key, Part::Value]
                 .into_iter()
                 .filter(|part| is_masked || content.decodes(*part))
@@ -219,6 +222,12 @@ impl ContentScan {
         if !self.has_schemas(topic, &message) {
             return ContentVerdict::Unknown;
         }
+        if self.only_seeks_paths {
+            let coverage = &mut self.findings.lock().coverage;
+            coverage.observe_schema(&message);
+            self.masks.read(&message, |shown| coverage.observe(shown));
+            return ContentVerdict::Miss(Filter::Where);
+        }
         self.masks
             .read(&message, |shown| self.judge(shown, lacks_headers))
     }
@@ -273,6 +282,20 @@ impl ContentScan {
                 .insert(topic, *part, *id);
         }
         unloaded.is_empty()
+    }
+
+    /// Takes over the search for the paths that an `earlier` scan has not seen.
+    pub fn continue_search(&mut self, earlier: &Self) {
+        self.findings.get_mut().coverage = earlier.findings.lock().coverage.clone();
+        self.only_seeks_paths = true;
+    }
+
+    /// The paths that were looked for and not seen, fit for a status.
+    pub fn missing_paths(&self) -> Vec<MissingPath> {
+        let report = self.report(&Misses::default(), Audience::Public);
+        let mut paths = report.unwrap_or_default().missing_paths;
+        paths.retain(|missing| !missing.unchecked);
+        paths
     }
 
     /// A header name that closely resembles one that the selection asks for, to suggest if nothing

@@ -1,15 +1,16 @@
 //! Inspects the record that a replay would send for a selected message. Pure.
 
-use super::{Content, Scanner};
+use super::{Content, CopiesOf, Scanner};
 use crate::api::text::MAX_TOPIC_NAME_BYTES;
 use crate::format::broker::MAX_CONTEXT_BYTES;
 use crate::kafka::record::{Header, Record};
+use crate::ledger::dead_letter::DeadLetter;
 use crate::message::Answer;
-use crate::message::Message;
 use crate::message::resolve::{
     MAX_CLOCK_SKEW, PayloadSource, is_implausible, is_newer, is_too_early,
 };
 use crate::message::timeline::Age;
+use crate::message::{Message, State};
 use crate::payload::prepare::{self, TargetLimits};
 use crate::queue::topics::TopicInfo;
 use crate::scan::added_partitions::HashedKey;
@@ -107,6 +108,10 @@ impl Scanner<'_> {
         findings.predates_queue = message.replayed.is_none()
             && !findings.implausible
             && Some(dead_letter.timestamp) < self.classifier.scope.declared_at;
+        findings.may_be_resent = findings.predates_queue
+            && message.state == State::Pending
+            && !message.facts.is_reopened;
+        findings.predates_source = findings.may_be_resent && !self.is_covered_by_source(message);
         let Some(record) = record else {
             let source_record = originals.get(source);
             findings.compacted_away = source_record.is_none()
@@ -162,6 +167,18 @@ impl Scanner<'_> {
         findings
     }
 
+    /// Whether the source still has what was written to it since the message failed.
+    fn is_covered_by_source(&self, message: &Message) -> bool {
+        let dead_letter = &message.dead_letter;
+        if dead_letter.source.position().is_some() {
+            return message.resolution.payload == PayloadSource::Original;
+        }
+        let name = (dead_letter.source.topic()).or(self.classifier.scope.routing().fixed_target());
+        let topic = name.and_then(|name| self.classifier.topics.get(name));
+        let age = self.classifier.sources().now - dead_letter.timestamp;
+        topic.is_some_and(|topic| topic.retention().is_none_or(|retention| age < retention))
+    }
+
     /// Whether the group may still receive the record by itself. One that retention has deleted is
     /// out of its reach.
     fn is_uncommitted(&self, message: &Message) -> bool {
@@ -203,9 +220,20 @@ impl Scanner<'_> {
             .sum()
     }
 
-    pub(super) fn summary_options(&self, contents: &[Content]) -> SummaryOptions {
-        let fingerprint =
-            self.copies.is_some() || contents.iter().any(|content| content.embedded.is_some());
+    pub(super) fn summary_options(
+        &self,
+        dead_letters: &[DeadLetter],
+        contents: &[Content],
+    ) -> SummaryOptions {
+        let is_searched = |dead_letter: &DeadLetter| match self.copies_of {
+            CopiesOf::None => false,
+            CopiesOf::BeforeQueue => {
+                Some(dead_letter.timestamp) < self.classifier.scope.declared_at
+            }
+            CopiesOf::All => true,
+        };
+        let fingerprint = dead_letters.iter().any(is_searched)
+            || contents.iter().any(|content| content.embedded.is_some());
         if self.classifier.scope.send.is_none() {
             return SummaryOptions {
                 fingerprint,

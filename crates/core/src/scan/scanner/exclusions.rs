@@ -1,8 +1,8 @@
 //! Finds the messages that a selection excludes, by their address or with `skipSuperseded`.
 //! Excluding one dead letter excludes its message, which may have others.
 
-use super::Scanner;
 use super::limit::Survey;
+use super::{CopiesOf, Scanner};
 use crate::error::ScanError;
 use crate::kafka::offset_set::PartitionSets;
 use crate::kafka::reader::Order;
@@ -21,7 +21,8 @@ impl Scanner<'_> {
         let is_excluded = |_: &Self, dead_letter: &DeadLetter| {
             offsets.contains(dead_letter.partition, dead_letter.offset)
         };
-        self.exclude_where(offsets.spans(), is_excluded).await
+        self.exclude_where(offsets.spans(), is_excluded).await?;
+        Ok(())
     }
 
     /// Excludes the messages that an `earlier` scan of the same selection found to be superseded.
@@ -39,21 +40,26 @@ impl Scanner<'_> {
             return self.exclude(&superseded.dead_letters).await;
         }
         self.excluded_dead_letters = superseded.dead_letters.clone();
+        self.named = earlier.named;
         self.survey = earlier.survey.filter(Survey::is_complete);
         Ok(())
     }
 
+    /// Returns all of the group's dead letters in `spans`.
     async fn exclude_where(
         &mut self,
         spans: Vec<Span>,
         is_excluded: impl Fn(&Self, &DeadLetter) -> bool,
-    ) -> Result<(), ScanError> {
+    ) -> Result<PartitionSets, ScanError> {
+        let mut seen = PartitionSets::new();
         let mut stream = DeadLetterStream::new(self.classifier.scope, spans, Order::ByPartition);
         while let Some(candidates) = stream
             .next_batch(|record, parsed| {
-                let dead_letter = Some(self.classifier.past.lookups.apply(parsed.ok()?))
-                    .filter(|dead_letter| is_excluded(self, dead_letter))?;
-                Some((dead_letter, self.content(&record)))
+                let dead_letter = self.classifier.past.lookups.apply(parsed.ok()?);
+                if dead_letter.group == self.classifier.scope.group {
+                    dead_letter.id().add_to(&mut seen);
+                }
+                is_excluded(self, &dead_letter).then(|| (dead_letter, self.content(&record)))
             })
             .await?
         {
@@ -64,11 +70,15 @@ impl Scanner<'_> {
                 }
             }
         }
-        Ok(())
+        Ok(seen)
     }
 
-    /// Must run before the scan, because an excluded message may have earlier dead letters.
-    pub(super) async fn scan_excluded(&mut self, spans: &[Span]) -> Result<(), ScanError> {
+    /// Must run before the scan, because an excluded message may have earlier dead letters. Returns
+    /// the dead letters that it has read, which include all that `excludeOffsets` names.
+    pub(super) async fn scan_excluded(
+        &mut self,
+        spans: &[Span],
+    ) -> Result<PartitionSets, ScanError> {
         // An excluded origin shows on every dead letter of its message, but an excluded replayed
         // record only on its own.
         let needs_search = self
@@ -130,9 +140,9 @@ impl Scanner<'_> {
             .await?,
         );
         self.matcher = self.matcher.without_limit();
-        self.copies = Some(Default::default());
+        self.copies_of = CopiesOf::All;
         self.scan(spans.to_vec()).await?;
-        self.copies.unwrap_or_default().run(&self.classifier).await
+        self.copies.run(&self.classifier, usize::MAX).await
     }
 
     /// Returns the messages that these dead letters stand for.

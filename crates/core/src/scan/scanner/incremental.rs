@@ -143,7 +143,8 @@ impl<'a> IncrementalScanner<'a> {
 
     /// Determines which messages are excluded. Call it before anything else.
     pub async fn load_exclusions(&mut self, spans: &[Span]) -> Result<(), ScanError> {
-        self.scanner.scan_excluded(spans).await
+        self.scanner.scan_excluded(spans).await?;
+        Ok(())
     }
 
     /// From now on, looks up when each returned message first failed.

@@ -3,9 +3,9 @@
 
 use crate::api::{PartitionRanges, SourceRanges};
 use crate::error::ParseSelectionError;
-use crate::kafka::offset_set::parse_ranges;
+use crate::kafka::offset_set::{OffsetSet, PartitionSets, parse_ranges};
 use crate::kafka::{Coordinates, Span, TopicId};
-use crate::ledger::dead_letter::DeadLetter;
+use crate::ledger::dead_letter::{DeadLetter, DeadLetterId};
 use crate::ledger::{Lineage, Partition, PositionSet};
 use std::collections::BTreeMap;
 use std::ops::RangeInclusive;
@@ -82,8 +82,7 @@ impl Addresses {
         false
     }
 
-    /// Returns the start of each source range that has none of the `seen` records. An open-ended
-    /// range is ignored, because it is meant for future messages.
+    /// Returns the start of each source range that has none of the `seen` records.
     pub fn unmatched(&self, seen: &PositionSet) -> Vec<Coordinates> {
         let mut unmatched = Vec::new();
         for (topic, partitions) in &self.records {
@@ -93,19 +92,19 @@ impl Addresses {
                     id: TopicId::nil(),
                     partition,
                 });
-                let is_unmatched = |range: &&RangeInclusive<i64>| {
-                    *range.end() < i64::MAX - 1
-                        && seen.is_none_or(|seen| {
-                            seen.within(*range.start(), range.end() + 1).is_empty()
-                        })
-                };
-                unmatched.extend(
-                    ranges
-                        .iter()
-                        .filter(is_unmatched)
-                        .map(|range| Coordinates::new(topic, partition, *range.start())),
-                );
+                let starts = unmatched_starts(ranges, seen);
+                unmatched.extend(starts.map(|start| Coordinates::new(topic, partition, start)));
             }
+        }
+        unmatched
+    }
+
+    /// Returns the start of each range of the dead-letter topic that has none of the `seen` ones.
+    pub fn unmatched_dead_letters(&self, seen: &PartitionSets) -> Vec<DeadLetterId> {
+        let mut unmatched = Vec::new();
+        for (&partition, ranges) in &self.dead_letters {
+            let starts = unmatched_starts(ranges, seen.get(&partition));
+            unmatched.extend(starts.map(|offset| DeadLetterId { partition, offset }));
         }
         unmatched
     }
@@ -128,6 +127,21 @@ impl Addresses {
         }
         clipped
     }
+}
+
+/// An open-ended range is ignored, because it is meant for future messages.
+fn unmatched_starts(
+    ranges: &[RangeInclusive<i64>],
+    seen: Option<&OffsetSet>,
+) -> impl Iterator<Item = i64> {
+    let is_unmatched = move |range: &&RangeInclusive<i64>| {
+        *range.end() < i64::MAX - 1
+            && seen.is_none_or(|seen| seen.len_within(*range.start(), range.end() + 1) == 0)
+    };
+    ranges
+        .iter()
+        .filter(is_unmatched)
+        .map(|range| *range.start())
 }
 
 /// Merges overlapping ranges, so that one binary search finds an offset.

@@ -244,9 +244,8 @@ fn add_histories(page: &mut Page, plan: &Plan) {
     }
     if !histories.is_empty() {
         page.text(
-            "Any that were handled without Redrive count as open. Close those with dismiss \
-             --until TIME, or replay with --skip-republished to leave out what a script has \
-             resent.",
+            "Any that were handled without Redrive count as open. A replay is blocked for those \
+             that have a later copy in the source. Close the others with dismiss --until TIME.",
         );
     }
 }

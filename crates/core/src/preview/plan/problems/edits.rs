@@ -67,6 +67,7 @@ fn describe(
         path,
         nearest,
         effect,
+        ..
     }: &Typo,
 ) -> String {
     let short = |path: &str| clip(path, MAX_FILTER_REPORT_CHARS);
@@ -87,7 +88,8 @@ fn describe(
     )
 }
 
-/// An edit that changes nothing usually has a mistyped path or header name.
+/// An edit that changes nothing usually has a mistyped path or header name. The problem blocks only
+/// if the messages show what was meant.
 pub(super) fn edit_unused(input: &RuleInput<'_>) -> Vec<Finding> {
     let Some(edit) = &input.observed.scan.edit else {
         return Vec::new();
@@ -97,11 +99,15 @@ pub(super) fn edit_unused(input: &RuleInput<'_>) -> Vec<Finding> {
         .iter()
         .filter(|typo| typo.effect != TypoEffect::Erases)
         .take(MAX_TYPOS);
-    let causes = typos.map(describe).chain(edit.header_warnings.clone());
-    let warn = |cause| Finding::new(ProblemKind::EditUnused, input.observed.scan.messages, cause);
-    let warnings: Vec<_> = causes.map(warn).collect();
-    if !warnings.is_empty() {
-        return warnings;
+    let found = |cause, is_slip: bool| {
+        Finding::new(ProblemKind::EditUnused, input.observed.scan.messages, cause)
+            .only_warn_if(!is_slip)
+    };
+    let of_rules = typos.map(|typo| found(describe(typo), typo.is_misspelled));
+    let of_headers = (edit.header_doubts.iter()).map(|it| found(it.cause.clone(), it.is_slip));
+    let findings = Vec::from_iter(of_rules.chain(of_headers));
+    if !findings.is_empty() {
+        return findings;
     }
     let unchanged = edit.unchanged.count();
     if unchanged == 0
@@ -111,7 +117,7 @@ pub(super) fn edit_unused(input: &RuleInput<'_>) -> Vec<Finding> {
         return Vec::new();
     }
     let message = "the edit changes none of the messages; check its paths and header names".into();
-    vec![Finding::new(ProblemKind::EditUnused, unchanged, message)]
+    vec![Finding::new(ProblemKind::EditUnused, unchanged, message).only_warn_if(true)]
 }
 
 pub(super) fn schema_unchecked(input: &RuleInput<'_>) -> Vec<Finding> {

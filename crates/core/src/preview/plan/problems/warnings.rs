@@ -6,9 +6,8 @@ use super::rule::{Finding, RuleInput, if_any};
 use crate::api::text::pluralize;
 use crate::api::{Canary, ProblemKind, Target};
 use crate::engine::canary::Policy;
-use crate::kafka::offset_set::{PartitionSets, parse_ranges};
+use crate::kafka::offset_set::PartitionSets;
 use crate::queue::topics::{TIMESTAMP_TYPE, TopicInfo};
-use crate::scan::select::Filter;
 
 pub(super) fn already_replayed(input: &RuleInput<'_>) -> Vec<Finding> {
     let scan = &input.observed.scan;
@@ -93,80 +92,6 @@ pub(super) fn ledger_was_lost(input: &RuleInput<'_>) -> Vec<Finding> {
     });
     let is_harmless = input.is_scratch_copy() || input.accepts_duplicates();
     Vec::from_iter(found.map(|found| found.only_warn_if(is_harmless)))
-}
-
-/// A mistyped offset would send the very message that the user meant to exclude. An open-ended
-/// range is not reported, because it is meant to exclude future dead letters.
-pub(super) fn exclusion_unused(input: &RuleInput<'_>) -> Vec<Finding> {
-    let is_beyond_end = |partition, first| {
-        !input
-            .observed
-            .bounds
-            .iter()
-            .any(|span| span.partition == partition && first < span.until)
-    };
-    for excluded in input
-        .request
-        .spec
-        .selection
-        .iter()
-        .flat_map(|selection| &selection.exclude_offsets)
-    {
-        let partition = excluded.partition;
-        // The matcher has already validated these ranges.
-        for range in parse_ranges(&excluded.ranges).into_iter().flatten() {
-            let is_open_ended = *range.end() >= i64::MAX - 1;
-            if !is_open_ended && is_beyond_end(partition, *range.start()) {
-                let message = format!(
-                    "the dead-letter topic has no {partition}@{}, so excluding it has no effect; \
-                     check the partition and offset",
-                    range.start()
-                );
-                return vec![Finding::new(ProblemKind::ExclusionUnused, 0, message)];
-            }
-        }
-    }
-    Vec::new()
-}
-
-/// Reports a mistyped source address.
-pub(super) fn source_address_unmatched(input: &RuleInput<'_>) -> Vec<Finding> {
-    const MAX_NAMED: usize = 3;
-    let mut problems = Vec::new();
-    for unmatched in input
-        .observed
-        .scan
-        .matching
-        .unmatched_addresses
-        .chunk_by(|a, b| a.0 == b.0)
-    {
-        let verb = if unmatched[0].0 == Filter::ExcludeSourceOffsets {
-            "excluding"
-        } else {
-            "selecting"
-        };
-        let mut names = Vec::from_iter(
-            unmatched
-                .iter()
-                .take(MAX_NAMED)
-                .map(|(_, address)| address.to_string()),
-        );
-        if unmatched.len() > MAX_NAMED {
-            names.push(format!("{} more", unmatched.len() - MAX_NAMED));
-        }
-
-        let names = names.join(" or ");
-        let message = format!(
-            "no dead letter is for {names}, so {verb} <it|them> has no effect; check the topic, \
-             partition and offset"
-        );
-        problems.push(Finding::new(
-            ProblemKind::ExclusionUnused,
-            0,
-            pluralize(unmatched.len(), &message),
-        ));
-    }
-    problems
 }
 
 pub(super) fn payload_expires_soon(input: &RuleInput<'_>) -> Vec<Finding> {
