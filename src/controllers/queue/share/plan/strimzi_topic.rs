@@ -24,7 +24,7 @@ use kube::ResourceExt;
 use redrive_core::verify::setup::existing_topic::{
     controlled_by_other, enables_dlq, fixable_in_spec, not_adopted, partitions, unsupported_change,
 };
-use redrive_core::verify::setup::{desired_configs, topic_missing};
+use redrive_core::verify::setup::{declared_topic, desired_configs, topic_missing};
 use std::collections::BTreeMap;
 
 struct Planner<'a> {
@@ -300,9 +300,7 @@ impl Planner<'_> {
             .filter(|(_, entry)| is_set(entry));
         let kept = overrides.filter_map(|(name, entry)| Some((name.clone(), entry.value.clone()?)));
         let topic = match self.kafka.topic {
-            TopicLookup::Found(_) => {
-                redrive_core::verify::setup::declared_topic(self.object, &self.kafka.topic_name)
-            }
+            TopicLookup::Found(_) => declared_topic(self.object, &self.kafka.topic_name),
             _ => defaults::new_topic(self.object, self.kafka),
         };
         DesiredKafkaTopic {
