@@ -198,7 +198,12 @@ pub(super) fn edit_unfinished(input: &RuleInput<'_>) -> Vec<Finding> {
         .filter(|replay| replay.start().edit.is_some())
     {
         let start = replay.start();
-        let mut unsent = intersection(&input.observed.scan.selected, &start.selected);
+        let unsent = intersection(&input.observed.scan.selected, &start.selected);
+        let mut unsent = input
+            .observed
+            .history
+            .truncations
+            .surviving(start.at, unsent);
         unsent.subtract(&start.skipped);
         unsent.subtract(&replay.sent_or_uncertain_to(start.destination.topic.as_deref()));
         unsent.add(&returned_unedited(input, start));
@@ -365,7 +370,8 @@ fn sent_by(input: &RuleInput<'_>, replay: &StartedReplay) -> PartitionSets {
     let start = replay.start();
     let scan = &input.observed.scan;
     let target = target_topic(input.request.spec).map(String::as_str);
-    let mut sent = intersection(&scan.selected, &replay.sent_or_uncertain_to(target));
+    let sent = intersection(&scan.selected, &replay.sent_or_uncertain_to(target));
+    let mut sent = input.observed.history.truncations.surviving(start.at, sent);
     if start.edit.is_some() && start.destination.topic.as_deref() == target {
         // Other dead letters of those messages hold the original too, unless they are newer than
         // the replay.
