@@ -45,6 +45,7 @@ fn client_messages_match_kafka_schemas() {
         jar.check::<ListTransactionsRequest>(),
         jar.check::<MetadataRequest>(),
         jar.check::<OffsetFetchRequest>(),
+        jar.check::<OffsetForLeaderEpochRequest>(),
         jar.check::<ProduceRequest>(),
         jar.check::<SaslAuthenticateRequest>(),
         jar.check::<ShareGroupDescribeRequest>(),
