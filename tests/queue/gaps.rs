@@ -1,5 +1,6 @@
 //! A queue of either kind remembers that dead letters were lost, or may have been.
 
+use super::KafkaAdmin;
 use super::uncounted::assert_reported;
 use crate::compat::dashboard::Dashboard;
 use crate::compat::queue::{Queue, order};
