@@ -3,7 +3,7 @@
 use super::replaying::set_up;
 use super::user::{User, assert_contains};
 use crate::compat::dashboard::Dashboard;
-use crate::support::{Scenario, accept, base64, message, reason, until};
+use crate::support::{Scenario, ScenarioOptions, accept, base64, message, reason, until};
 use serde_json::{Value, json};
 
 const BLOCKED: i32 = 4;
@@ -30,10 +30,8 @@ async fn processed(scenario: &Scenario) -> Vec<String> {
 }
 
 async fn expire_source(scenario: &Scenario) {
-    for partition in 0..scenario.partitions {
-        let all = json!({"topic": scenario.name, "partition": partition, "before": -1});
-        scenario.clients.request("deleteRecords", all).await;
-    }
+    let all = json!({"topic": scenario.name, "partition": 0, "before": -1});
+    scenario.clients.request("deleteRecords", all).await;
 }
 
 /// Starts a slow replay, and pauses it once the consumer has everything that was sent.
@@ -141,10 +139,11 @@ async fn value_written_during_a_pause_stands() {
 #[tokio::test]
 async fn copies_without_headers_are_sent_only_if_no_consumer_needs_any() {
     let name = "kr-headers";
-    let scenario = Scenario::start(name).await;
-    let scenario = scenario
-        .add_dead_letters(60, json!({"copyRecords": true}))
-        .await;
+    let options = ScenarioOptions {
+        partitions: 1,
+        dlq: json!({"copyRecords": true}),
+    };
+    let scenario = Scenario::with_options(name, 60, options).await;
     let user = User::in_namespace(name).await;
     scenario.start_consumer(accept()).await;
 

@@ -205,7 +205,6 @@ problems! {
     // Messages that a user may send, but an automatic replay does not.
 
     NewerRecordSameKey: Messages, Guards, Holds,
-        remedies: [Manual("dismiss <it|them>, unless the older value is the right one")],
         held: COULD_UNDO;
     Superseded: Messages, Warns, Holds,
         held: COULD_UNDO;

@@ -34,8 +34,7 @@ pub(super) fn same_key(input: &RuleInput<'_>) -> Vec<Finding> {
     Vec::from_iter(if skips_superseded(input) {
         Finding::if_any(ProblemKind::Superseded, dead_letters, cause)
     } else {
-        Finding::if_any(ProblemKind::NewerRecordSameKey, dead_letters, cause)
-            .map(Finding::with_exclusion)
+        Finding::if_any(ProblemKind::NewerRecordSameKey, dead_letters, cause).map(with_remedies)
     })
 }
 
@@ -89,7 +88,7 @@ pub(super) fn untraceable(input: &RuleInput<'_>) -> Vec<Finding> {
              key|their keys> may have been updated or deleted"
         )
     });
-    Vec::from_iter(found.map(Finding::with_exclusion))
+    Vec::from_iter(found.map(with_remedies))
 }
 
 pub(super) fn unknown(input: &RuleInput<'_>) -> Vec<Finding> {
@@ -108,6 +107,12 @@ pub(super) fn unknown(input: &RuleInput<'_>) -> Vec<Finding> {
          or narrow the selection by source partition or time"
     );
     vec![Finding::new(ProblemKind::NewerRecordsUnknown, 0, cause)]
+}
+
+/// The row lacks these, because a mere update is no reason to dismiss a message.
+fn with_remedies(found: Finding) -> Finding {
+    let dismiss = Remedy::manual("dismiss <it|them>, unless the older value is the right one");
+    found.with_remedy(dismiss).with_exclusion()
 }
 
 fn skips_superseded(input: &RuleInput<'_>) -> bool {
