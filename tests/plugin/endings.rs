@@ -259,7 +259,7 @@ async fn timed_out_and_settled_late() {
 async fn partly_settled() {
     let options = ScenarioOptions::with_lock_millis(5000);
     let scenario = Scenario::with_options("end-unsettled", 15, options).await;
-    let user = User::in_namespace(&scenario.name);
+    let user = User::in_namespace(&scenario.name).await;
     scenario.start_consumer(accept_except("16", "RENEW")).await;
     start(&scenario, json!({"stepTimeoutSeconds": 8})).await;
     let command = recommended(&scenario, &user, "Unsettled", NextStepType::SendRest).await;
