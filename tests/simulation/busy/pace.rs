@@ -159,7 +159,7 @@ cases!(
     step_that_outlasts_the_lock_is_reported,
     [SlowJobs {
         setup: SHARE,
-        job_time: 4000,
+        job_time: 2000,
         lock: 30_000
     }]
 );
