@@ -87,12 +87,36 @@ spec:
                   rule: "false"
               action:
                 default: Preview
-                description: "Preview reports what a replay would do and changes nothing. Replay sends the messages. Dismiss marks them as handled without sending them. Can change once, from Preview to Replay or Dismiss. Default: Preview."
+                description: "Preview reports what a replay would do and changes nothing. Replay sends the messages. Dismiss marks them as handled without sending them. Can change once, from Preview to Replay or Dismiss, which requires previewToken. Default: Preview."
                 enum:
                 - Preview
                 - Replay
                 - Dismiss
                 type: string
+              allow:
+                description: >-
+                  Types of preview problems that you have checked and accept. Each then only
+                  warns, and its messages are sent. Can change while action is Preview.
+                items:
+                  enum:
+                  - NewerRecordSameKey
+                  - LedgerWasLost
+                  - PredatesQueue
+                  - Republished
+                  - EditUnfinished
+                  - HeadersLost
+                  - Tombstones
+                  - AbortedOriginal
+                  - PathUnknown
+                  - EditUnused
+                  - NewerRecordsUnknown
+                  - RegistryUnavailable
+                  maxLength: 64
+                  type: string
+                maxItems: 32
+                minItems: 1
+                type: array
+                x-kubernetes-list-type: set
               allowInexactCopies:
                 description: >-
                   If the original record is gone, send the dead letter's own key and value even
@@ -184,6 +208,7 @@ spec:
                     enum:
                     - ShareGroupDLQ
                     - ConsumerGroupDLQ
+                    nullable: true
                     type: string
                   name:
                     description: Name of the queue.
@@ -198,8 +223,13 @@ spec:
                 - message: dlqRef cannot change; create a new DLQReplay
                   reason: FieldValueForbidden
                   rule: self == oldSelf
+                - message: >-
+                    one of its fields is null, as when a template leaves it empty; give it a value
+                    or leave it out
+                  rule: size(dyn(self)) == size([has(self.kind), has(self.name)].filter(isSet, isSet))
               edit:
                 description: "Changes to make to each message before it is sent. Starting such a replay requires the verb edit on the queue. An edit is never inherited through previewToken or selection.remainderOf: state the same one."
+                nullable: true
                 properties:
                   removeHeaders:
                     description: Names of headers to remove.
@@ -209,6 +239,7 @@ spec:
                       type: string
                     maxItems: 32
                     minItems: 1
+                    nullable: true
                     type: array
                     x-kubernetes-list-type: atomic
                   rules:
@@ -219,6 +250,7 @@ spec:
                       type: string
                     maxItems: 32
                     minItems: 1
+                    nullable: true
                     type: array
                     x-kubernetes-list-type: atomic
                   sealedValue:
@@ -227,6 +259,7 @@ spec:
                       redrive edit sets it.
                     maxLength: 1048576
                     minLength: 1
+                    nullable: true
                     type: string
                   setHeaders:
                     description: >-
@@ -251,12 +284,14 @@ spec:
                       type: object
                     maxItems: 32
                     minItems: 1
+                    nullable: true
                     type: array
                     x-kubernetes-list-type: atomic
                   skipUnchanged:
                     description: >-
                       Leave the messages that the edit does not change in the queue, instead of
                       sending them as they are.
+                    nullable: true
                     type: boolean
                 type: object
                 x-kubernetes-validations:
@@ -266,6 +301,12 @@ spec:
                     has(self.removeHeaders)
                 - message: sealedValue replaces the whole value; remove it or rules
                   rule: "!(has(self.rules) && has(self.sealedValue))"
+                - message: >-
+                    one of its fields is null, as when a template leaves it empty; give it a value
+                    or leave it out
+                  rule: >-
+                    size(dyn(self)) == size([has(self.removeHeaders), has(self.rules),
+                    has(self.sealedValue), has(self.setHeaders), has(self.skipUnchanged)].filter(isSet, isSet))
               messagesPerSecond:
                 default: 100
                 description: "Rate limit in messages per second; 1000000 means unlimited. Can change at any time. Default: 100."
@@ -286,7 +327,7 @@ spec:
                   rule: self == oldSelf
               onUnsendable:
                 default: Fail
-                description: "What to do if a message cannot be sent. Fail blocks the replay, or stops it at that message. Skip leaves the message in the queue and sends the others. Can change while action is Preview. Default: Fail."
+                description: "What to do if a message cannot be sent safely. Fail blocks the replay, or stops it at that message. Skip leaves the message in the queue and sends the others. Can change while action is Preview. Default: Fail."
                 enum:
                 - Fail
                 - Skip
@@ -302,6 +343,7 @@ spec:
                 description: "Replay or dismiss exactly the messages of an earlier preview. Copy the value from status.preview.token of a DLQReplay in this namespace. Set it together with action: Replay or Dismiss; it is immutable after that."
                 maxLength: 80
                 minLength: 1
+                nullable: true
                 type: string
                 x-kubernetes-validations:
                 - message: "not a preview token: copy status.preview.token of a DLQReplay, which is pv1- followed by 16 to 64 hexadecimal digits"
@@ -334,6 +376,7 @@ spec:
                 description: >-
                   Filters that a message must all match. If omitted, selects every message of the
                   group that has not been replayed to this target or dismissed.
+                nullable: true
                 properties:
                   causes:
                     description: Why the messages were dead-lettered.
@@ -345,6 +388,7 @@ spec:
                       type: string
                     maxItems: 8
                     minItems: 1
+                    nullable: true
                     type: array
                     x-kubernetes-list-type: set
                   contains:
@@ -359,15 +403,18 @@ spec:
                         rule: type(self) in [string]
                     maxItems: 16
                     minItems: 1
+                    nullable: true
                     type: array
                     x-kubernetes-list-type: atomic
                   deadLettered:
                     description: When the messages were dead-lettered.
                     minProperties: 1
+                    nullable: true
                     properties:
                       from:
                         description: "Start of the range, inclusive, with a time zone. Example: 2026-12-24T19:00:00Z. If omitted, there is no lower bound."
                         format: date-time
+                        nullable: true
                         pattern: >-
                           ^(write a time with its zone like
                           2026-12-24T19:00:00Z){0}[-0-9]{10}[Tt][:0-9]{8}([.,][0-9]{1,9})?([Zz]|[-+][:0-9]{5})$
@@ -375,6 +422,7 @@ spec:
                       until:
                         description: "End of the range, exclusive, with a time zone. Example: 2026-12-24T21:00:00+01:00. If omitted, there is no upper bound."
                         format: date-time
+                        nullable: true
                         pattern: >-
                           ^(write a time with its zone like
                           2026-12-24T19:00:00Z){0}[-0-9]{10}[Tt][:0-9]{8}([.,][0-9]{1,9})?([Zz]|[-+][:0-9]{5})$
@@ -386,12 +434,17 @@ spec:
                       rule: "!has(self.from) || !has(self.until) || self.from < self.until"
                     - message: from and until must be before the year 9999; omit until for an open-ended range
                       rule: "[has(self.from) ? self.from : timestamp(0), has(self.until) ? self.until : timestamp(0)].all(time, time < timestamp('9999-01-01T00:00:00Z'))"
+                    - message: >-
+                        one of its fields is null, as when a template leaves it empty; give it a value
+                        or leave it out
+                      rule: size(dyn(self)) == size([has(self.from), has(self.until)].filter(isSet, isSet))
                   dismissedBy:
                     description: >-
                       Select only the messages that this dismissal closed, and that are still
                       dismissed. Give its name or UID; it may already be deleted.
                     maxLength: 253
                     minLength: 1
+                    nullable: true
                     pattern: ^[a-z0-9]([-a-z0-9]*[a-z0-9])?(\.[a-z0-9]([-a-z0-9]*[a-z0-9])?)*$
                     type: string
                   errorContains:
@@ -400,6 +453,7 @@ spec:
                       or in an application's exception class, message or stack trace, ignoring case.
                     maxLength: 256
                     minLength: 1
+                    nullable: true
                     type: string
                   excludeOffsets:
                     description: Offsets in the dead-letter topic to exclude.
@@ -426,6 +480,7 @@ spec:
                       type: object
                     maxItems: 1000
                     minItems: 1
+                    nullable: true
                     type: array
                     x-kubernetes-list-map-keys:
                     - partition
@@ -461,6 +516,7 @@ spec:
                       type: object
                     maxItems: 1000
                     minItems: 1
+                    nullable: true
                     type: array
                     x-kubernetes-list-map-keys:
                     - topic
@@ -490,6 +546,7 @@ spec:
                       type: object
                     maxItems: 64
                     minItems: 1
+                    nullable: true
                     type: array
                     x-kubernetes-list-map-keys:
                     - name
@@ -497,6 +554,7 @@ spec:
                   includeReplayed:
                     default: false
                     description: "Also select messages that were already replayed to this target or dismissed. Consumers then receive them a second time. Default: false."
+                    nullable: true
                     type: boolean
                   keyEncoding:
                     description: "Encoding of keys: Text (as displayed), Hex (00000000000003e8) or Base64. Defaults to Text."
@@ -504,6 +562,7 @@ spec:
                     - Text
                     - Hex
                     - Base64
+                    nullable: true
                     type: string
                   keys:
                     description: "Record keys, as Redrive displays them or in the encoding given by keyEncoding. Example: [\"cust-3\", \"4711\", \"0x00ff\"]."
@@ -517,6 +576,7 @@ spec:
                         rule: type(self) in [string]
                     maxItems: 1000
                     minItems: 1
+                    nullable: true
                     type: array
                     x-kubernetes-list-type: set
                   limit:
@@ -526,6 +586,7 @@ spec:
                     format: int32
                     maximum: 1000000000
                     minimum: 1
+                    nullable: true
                     type: integer
                   maxAttempts:
                     description: >-
@@ -534,6 +595,7 @@ spec:
                     format: int32
                     maximum: 32767
                     minimum: 1
+                    nullable: true
                     type: integer
                   messageContains:
                     description: >-
@@ -541,6 +603,7 @@ spec:
                       payloadContains.
                     maxLength: 256
                     minLength: 1
+                    nullable: true
                     type: string
                   minAttempts:
                     description: >-
@@ -549,12 +612,14 @@ spec:
                     format: int32
                     maximum: 32767
                     minimum: 1
+                    nullable: true
                     type: integer
                   minDeliveries:
                     description: Minimum delivery count.
                     format: int32
                     maximum: 32767
                     minimum: 1
+                    nullable: true
                     type: integer
                   offsets:
                     description: "Offsets in the dead-letter topic. Example: [{partition: 0, ranges: \"0-99,120\"}]. If sourceOffsets is set too, a message must match one of the two."
@@ -581,6 +646,7 @@ spec:
                       type: object
                     maxItems: 1000
                     minItems: 1
+                    nullable: true
                     type: array
                     x-kubernetes-list-map-keys:
                     - partition
@@ -592,6 +658,7 @@ spec:
                       contains, it decodes no Avro or Protobuf, and whitespace must match.
                     maxLength: 256
                     minLength: 1
+                    nullable: true
                     x-kubernetes-int-or-string: true
                     x-kubernetes-validations:
                     - message: >-
@@ -602,22 +669,26 @@ spec:
                     description: "Select only what an earlier DLQReplay left: the messages that it did not send, and those that returned from it. Give its name or UID; it may already be deleted. Nothing else is inherited, so repeat its target if it had one."
                     maxLength: 253
                     minLength: 1
+                    nullable: true
                     pattern: ^[a-z0-9]([-a-z0-9]*[a-z0-9])?(\.[a-z0-9]([-a-z0-9]*[a-z0-9])?)*$
                     type: string
                   returned:
                     description: >-
                       If true, select only messages that returned from a replay. If false, leave
                       those out.
+                    nullable: true
                     type: boolean
                   skipRepublished:
                     description: >-
                       Leave out messages of which the source topic has a later copy, as after a
                       script resent them. This reads the source to its end.
+                    nullable: true
                     type: boolean
                   skipSuperseded:
                     description: >-
                       Leave out messages whose key has a newer record in the source topic. This reads
                       the source to its end.
+                    nullable: true
                     type: boolean
                   sourceOffsets:
                     description: "Offsets in the source topics, as a consumer's log shows them. Example: [{topic: orders, partition: 1, ranges: \"81\"}]. A message matches by the record that a producer first wrote, or by the replayed record that failed."
@@ -650,6 +721,7 @@ spec:
                       type: object
                     maxItems: 1000
                     minItems: 1
+                    nullable: true
                     type: array
                     x-kubernetes-list-map-keys:
                     - topic
@@ -664,6 +736,7 @@ spec:
                       type: integer
                     maxItems: 1000
                     minItems: 1
+                    nullable: true
                     type: array
                     x-kubernetes-list-type: set
                   sourceTopics:
@@ -674,6 +747,7 @@ spec:
                       type: string
                     maxItems: 256
                     minItems: 1
+                    nullable: true
                     type: array
                     x-kubernetes-list-type: set
                   state:
@@ -683,12 +757,14 @@ spec:
                     enum:
                     - Replayed
                     - Dismissed
+                    nullable: true
                     type: string
                   unconfirmed:
                     description: >-
                       Select only unconfirmed messages, which may or may not have been processed.
                       They count as open, and a default selection leaves them out, because consumers may
                       receive them a second time.
+                    nullable: true
                     type: boolean
                   where:
                     description: "Conditions on the decoded message, in a subset of jq. All must be true. Example: ['.total.currency == \"CHF\"']."
@@ -698,9 +774,24 @@ spec:
                       type: string
                     maxItems: 16
                     minItems: 1
+                    nullable: true
                     type: array
                     x-kubernetes-list-type: atomic
                 type: object
+                x-kubernetes-validations:
+                - message: >-
+                    one of its fields is null, as when a template leaves it empty; give it a value
+                    or leave it out
+                  rule: >-
+                    size(dyn(self)) == size([has(self.causes), has(self.contains),
+                    has(self.deadLettered), has(self.dismissedBy), has(self.errorContains), has(self.excludeOffsets),
+                    has(self.excludeSourceOffsets), has(self.headers), has(self.includeReplayed),
+                    has(self.keyEncoding), has(self.keys), has(self.limit), has(self.maxAttempts),
+                    has(self.messageContains), has(self.minAttempts), has(self.minDeliveries),
+                    has(self.offsets), has(self.payloadContains), has(self.remainderOf), has(self.returned),
+                    has(self.skipRepublished), has(self.skipSuperseded), has(self.sourceOffsets),
+                    has(self.sourcePartitions), has(self.sourceTopics), has(self.state),
+                    has(self.unconfirmed), has(self.where)].filter(isSet, isSet))
               strategy:
                 default: Canary
                 description: "Canary sends a few messages first, doubles the size of each step, and stops if more messages are dead-lettered again than canary.maxReturned allows. AllAtOnce sends everything in one step. Default: Canary."
@@ -720,6 +811,7 @@ spec:
                 description: >-
                   Where to send the messages. If omitted, each goes to the queue's replayTopic,
                   or without one, back to its source topic.
+                nullable: true
                 properties:
                   errorHeaders:
                     description: >-
@@ -729,6 +821,7 @@ spec:
                     enum:
                     - Drop
                     - Keep
+                    nullable: true
                     type: string
                   groupId:
                     description: >-
@@ -736,6 +829,7 @@ spec:
                       or empty, a source or replay topic uses the group of the queue. Another topic
                       uses its only active share group or, if it has none, its only active consumer group.
                     maxLength: 249
+                    nullable: true
                     type: string
                   keyHash:
                     description: >-
@@ -746,6 +840,7 @@ spec:
                     - Murmur2
                     - Crc32
                     - Fnv1a
+                    nullable: true
                     type: string
                   partitioning:
                     default: Source
@@ -753,17 +848,20 @@ spec:
                     enum:
                     - Source
                     - Key
+                    nullable: true
                     type: string
                   timestamp:
                     description: "Timestamp of each replayed record: Now or Original. Retention is based on this timestamp, so with Original an old record may be deleted before it is read. Defaults to Now."
                     enum:
                     - Now
                     - Original
+                    nullable: true
                     type: string
                   toSource:
                     description: >-
                       Send each message back to its source topic, although the queue has a
                       replayTopic.
+                    nullable: true
                     type: boolean
                   topic:
                     description: >-
@@ -771,6 +869,7 @@ spec:
                       without one, back to its source topic.
                     maxLength: 249
                     minLength: 1
+                    nullable: true
                     type: string
                     x-kubernetes-validations:
                     - message: "not a legal Kafka topic name: use letters, digits, '.', '_' and '-'"
@@ -782,6 +881,13 @@ spec:
                 - fieldPath: .toSource
                   message: set either topic or toSource
                   rule: "!has(self.topic) || !has(self.toSource) || !self.toSource"
+                - message: >-
+                    one of its fields is null, as when a template leaves it empty; give it a value
+                    or leave it out
+                  rule: >-
+                    size(dyn(self)) == size([has(self.errorHeaders), has(self.groupId),
+                    has(self.keyHash), has(self.partitioning), has(self.timestamp), has(self.toSource),
+                    has(self.topic)].filter(isSet, isSet))
               token:
                 description: Not allowed. Use previewToken.
                 maxLength: 80
@@ -851,6 +957,12 @@ spec:
               message: "action cannot change once it is Replay or Dismiss; set cancel: true to stop a replay"
               reason: FieldValueForbidden
               rule: oldSelf.action == 'Preview' || self.action == oldSelf.action
+            - fieldPath: .previewToken
+              message: starting a preview requires its token; copy status.preview.token
+              reason: FieldValueRequired
+              rule: >-
+                oldSelf.action != 'Preview' || self.action == 'Preview' ||
+                has(self.previewToken)
             - fieldPath: .action
               message: >-
                 action cannot change after cancel; create a new DLQReplay for the remaining
@@ -878,6 +990,12 @@ spec:
                 oldSelf.action == 'Preview' || (has(self.allowOtherReaders) ==
                 has(oldSelf.allowOtherReaders) && (!has(self.allowOtherReaders) || self.allowOtherReaders ==
                 oldSelf.allowOtherReaders))
+            - fieldPath: .allow
+              message: allow cannot change once action is Replay or Dismiss; create a new DLQReplay
+              reason: FieldValueForbidden
+              rule: >-
+                oldSelf.action == 'Preview' || (has(self.allow) == has(oldSelf.allow) &&
+                (!has(self.allow) || self.allow == oldSelf.allow))
             - fieldPath: .onUnsendable
               message: >-
                 onUnsendable cannot change once action is Replay or Dismiss; create a new
@@ -918,6 +1036,19 @@ spec:
               message: "reopen undoes dismissals: it requires action: Dismiss, and selection.state: Dismissed or selection.dismissedBy"
               reason: FieldValueForbidden
               rule: "!has(self.reopen) || !self.reopen || (self.action != 'Replay' && (has(self.selection) ? (has(self.selection.state) ? self.selection.state == 'Dismissed' : has(self.selection.dismissedBy)) : has(self.previewToken)))"
+            - message: >-
+                previewToken, selection, target or edit is null, as when a template leaves it
+                empty; give it a value or leave it out
+              rule: >-
+                size(dyn(self)) == size([has(self.PreviewToken), has(self.Previewtoken),
+                has(self.action), has(self.allow), has(self.allowInexactCopies),
+                has(self.allowOtherReaders), has(self.allowUncommitted), has(self.canary), has(self.cancel),
+                has(self.dlqRef), has(self.edit), has(self.messagesPerSecond), has(self.onInterruption),
+                has(self.onUnsendable), has(self.preview__dash__token), has(self.previewToken),
+                has(self.preview_token), has(self.previewtoken), has(self.reason), has(self.reopen),
+                has(self.selection), has(self.strategy), has(self.suspend), has(self.target),
+                has(self.token), has(self.trustSources),
+                has(self.ttlSecondsAfterFinished)].filter(isSet, isSet))
           status:
             default:
               observedGeneration: -1
@@ -1686,6 +1817,12 @@ spec:
                         type: array
                         x-kubernetes-list-type: atomic
                     type: object
+                  mappingDigest:
+                    description: >-
+                      A digest of the ConsumerGroupDLQ's format and custom mapping, which the token
+                      covers.
+                    maxLength: 64
+                    type: string
                   messages:
                     description: The number of distinct messages selected.
                     format: int64

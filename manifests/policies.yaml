@@ -3,10 +3,22 @@
 apiVersion: rbac.authorization.k8s.io/v1
 kind: ClusterRole
 metadata:
-  name: redrive-viewer
+  name: redrive-queue-viewer
   labels:
     app.kubernetes.io/name: redrive
     rbac.authorization.k8s.io/aggregate-to-view: "true"
+rules:
+- apiGroups: [redrive.dev]
+  resources: [sharegroupdlqs, consumergroupdlqs]
+  verbs: [get, list, watch]
+---
+# Source: redrive/templates/policies.yaml
+apiVersion: rbac.authorization.k8s.io/v1
+kind: ClusterRole
+metadata:
+  name: redrive-viewer
+  labels:
+    app.kubernetes.io/name: redrive
 rules:
 - apiGroups: [redrive.dev]
   resources: [sharegroupdlqs, consumergroupdlqs, dlqreplays]

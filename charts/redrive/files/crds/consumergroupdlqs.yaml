@@ -1058,6 +1058,11 @@ spec:
                       SASL authentication. If omitted, the connection is anonymous or authenticated
                       by the client certificate.
                     properties:
+                      allowPlaintext:
+                        description: >-
+                          Send a PLAIN password or an OAUTHBEARER token without TLS, so that anyone on
+                          the network can read it. Otherwise such a queue does not connect.
+                        type: boolean
                       aws:
                         description: Settings for AWS_MSK_IAM.
                         properties:
@@ -2413,6 +2418,12 @@ spec:
                       annotation redrive.dev/accept-ledger.
                     maxLength: 64
                     type: string
+                  plaintextLogin:
+                    description: >-
+                      A digest of spec.kafka, if the queue was already logging in without TLS before
+                      that required sasl.allowPlaintext. It may go on doing so until spec.kafka changes.
+                    maxLength: 64
+                    type: string
                 type: object
                 x-kubernetes-map-type: atomic
               conditions:
@@ -2474,6 +2485,94 @@ spec:
                 maximum: 9007199254740991
                 minimum: -1
                 type: integer
+              recording:
+                description: >-
+                  Since when failures have been recorded in the topic, and the gaps in that
+                  record.
+                properties:
+                  ends:
+                    description: >-
+                      Where up to 1,000 of its partitions ended. Redrive uses this to notice a
+                      truncation.
+                    items:
+                      properties:
+                        leaderEpoch:
+                          description: Leader epoch at that time. Omitted if the brokers report none.
+                          format: int32
+                          maximum: 2147483647
+                          minimum: 0
+                          type: integer
+                        offset:
+                          description: Offset after the last record.
+                          format: int64
+                          maximum: 9007199254740991
+                          minimum: 0
+                          type: integer
+                        partition:
+                          description: Partition of the dead-letter topic.
+                          format: int32
+                          maximum: 2147483647
+                          minimum: 0
+                          type: integer
+                      required:
+                      - offset
+                      - partition
+                      type: object
+                    maxItems: 1000
+                    minItems: 1
+                    type: array
+                    x-kubernetes-list-type: atomic
+                  gaps:
+                    description: >-
+                      The periods whose dead letters were lost or may have been. Each stays for seven
+                      days after its end.
+                    items:
+                      properties:
+                        cause:
+                          description: What happened to the dead-letter topic.
+                          enum:
+                          - TopicDeleted
+                          - Truncated
+                          - NoLeader
+                          - WritesRefused
+                          type: string
+                        from:
+                          description: The earliest time at which a message that is missing can have failed.
+                          format: date-time
+                          type: string
+                        messages:
+                          description: >-
+                            The open messages that were lost. More may have failed since the last count.
+                            Omitted if none is known.
+                          format: int64
+                          maximum: 9007199254740991
+                          minimum: 0
+                          type: integer
+                        until:
+                          description: The latest such time. Omitted while the cause lasts.
+                          format: date-time
+                          type: string
+                      required:
+                      - cause
+                      - from
+                      type: object
+                    maxItems: 16
+                    minItems: 1
+                    type: array
+                    x-kubernetes-list-type: atomic
+                  since:
+                    description: >-
+                      Every failure from this time on has had a dead letter in the current topic,
+                      except in the gaps. Retention may have deleted it since. Omitted until the topic
+                      takes dead letters.
+                    format: date-time
+                    type: string
+                  topicId:
+                    description: The ID that the topic last had. Redrive uses this to notice its deletion.
+                    maxLength: 64
+                    type: string
+                type: object
+                x-kubernetes-map-type: atomic
               replayTopics:
                 description: >-
                   The topics that spec.replayTopic stands for. The Replayable condition is False

@@ -660,8 +660,13 @@ spec:
                   message: maxDelay must be at most 168h
                   rule: "[self.delay, self.maxDelay].exists(text, !text.matches('^([0-9]+[hms])+$')) || duration(self.maxDelay) <= duration('168h')"
               copyRecords:
-                default: false
-                description: "Embed the original key and value in each dead letter, so that a message can be read and replayed after its source topic has deleted it. A message larger than max.message.bytes of the dead-letter topic is not embedded. Redrive sizes the topics it creates for the largest source message; for other topics, the Degraded condition warns if the limit is too low. Default: false."
+                description: >-
+                  Embed the original key and value in each dead letter, so that a message can be
+                  read and replayed after its source topic has deleted it. A message larger than
+                  max.message.bytes of the dead-letter topic is not embedded. Redrive sizes the
+                  topics it creates for the largest source message; for other topics, the Degraded
+                  condition warns if the limit is too low. If omitted, copies are turned on for a topic
+                  that Redrive creates, and the group's config is otherwise left alone.
                 type: boolean
               deletionPolicy:
                 default: Retain
@@ -741,6 +746,11 @@ spec:
                       SASL authentication. If omitted, the connection is anonymous or authenticated
                       by the client certificate.
                     properties:
+                      allowPlaintext:
+                        description: >-
+                          Send a PLAIN password or an OAUTHBEARER token without TLS, so that anyone on
+                          the network can read it. Otherwise such a queue does not connect.
+                        type: boolean
                       aws:
                         description: Settings for AWS_MSK_IAM.
                         properties:
@@ -1418,7 +1428,7 @@ spec:
                     description: "Allow Redrive to modify an existing topic so that it can serve as the dead-letter topic. Once Redrive has modified it, deletionPolicy Delete also deletes it. Default: false."
                     type: boolean
                   config:
-                    description: "Additional topic configs, at most 64. Example: {retention.ms: 1209600000}. Removing an entry resets that config to its default. cleanup.policy must not include compact, because a compacted topic rejects dead letters."
+                    description: "Additional topic configs, at most 64. Example: {retention.ms: 1209600000}. Removing an entry resets that config to its default. cleanup.policy must not include compact, because a compacted topic rejects dead letters. A topic that Redrive creates starts without unclean leader elections and, unless copyRecords is false, with a retention of at least 30 days."
                     maxProperties: 64
                     nullable: true
                     properties:
@@ -1470,7 +1480,8 @@ spec:
                   replicationFactor:
                     description: >-
                       Replication factor. On an existing topic it is checked but never changed.
-                      Defaults to the brokers' setting.
+                      Defaults to the brokers' setting or, if that is lower, to one replica for each broker,
+                      up to three.
                     format: int32
                     maximum: 32767
                     minimum: 1
@@ -2102,6 +2113,12 @@ spec:
                       annotation redrive.dev/accept-ledger.
                     maxLength: 64
                     type: string
+                  plaintextLogin:
+                    description: >-
+                      A digest of spec.kafka, if the queue was already logging in without TLS before
+                      that required sasl.allowPlaintext. It may go on doing so until spec.kafka changes.
+                    maxLength: 64
+                    type: string
                   shareVersion:
                     description: >-
                       Finalized level of the share.version feature. Dead-letter topics require level
@@ -2187,6 +2204,94 @@ spec:
                 maximum: 9007199254740991
                 minimum: -1
                 type: integer
+              recording:
+                description: >-
+                  Since when failures have been recorded in the topic, and the gaps in that
+                  record.
+                properties:
+                  ends:
+                    description: >-
+                      Where up to 1,000 of its partitions ended. Redrive uses this to notice a
+                      truncation.
+                    items:
+                      properties:
+                        leaderEpoch:
+                          description: Leader epoch at that time. Omitted if the brokers report none.
+                          format: int32
+                          maximum: 2147483647
+                          minimum: 0
+                          type: integer
+                        offset:
+                          description: Offset after the last record.
+                          format: int64
+                          maximum: 9007199254740991
+                          minimum: 0
+                          type: integer
+                        partition:
+                          description: Partition of the dead-letter topic.
+                          format: int32
+                          maximum: 2147483647
+                          minimum: 0
+                          type: integer
+                      required:
+                      - offset
+                      - partition
+                      type: object
+                    maxItems: 1000
+                    minItems: 1
+                    type: array
+                    x-kubernetes-list-type: atomic
+                  gaps:
+                    description: >-
+                      The periods whose dead letters were lost or may have been. Each stays for seven
+                      days after its end.
+                    items:
+                      properties:
+                        cause:
+                          description: What happened to the dead-letter topic.
+                          enum:
+                          - TopicDeleted
+                          - Truncated
+                          - NoLeader
+                          - WritesRefused
+                          type: string
+                        from:
+                          description: The earliest time at which a message that is missing can have failed.
+                          format: date-time
+                          type: string
+                        messages:
+                          description: >-
+                            The open messages that were lost. More may have failed since the last count.
+                            Omitted if none is known.
+                          format: int64
+                          maximum: 9007199254740991
+                          minimum: 0
+                          type: integer
+                        until:
+                          description: The latest such time. Omitted while the cause lasts.
+                          format: date-time
+                          type: string
+                      required:
+                      - cause
+                      - from
+                      type: object
+                    maxItems: 16
+                    minItems: 1
+                    type: array
+                    x-kubernetes-list-type: atomic
+                  since:
+                    description: >-
+                      Every failure from this time on has had a dead letter in the current topic,
+                      except in the gaps. Retention may have deleted it since. Omitted until the topic
+                      takes dead letters.
+                    format: date-time
+                    type: string
+                  topicId:
+                    description: The ID that the topic last had. Redrive uses this to notice its deletion.
+                    maxLength: 64
+                    type: string
+                type: object
+                x-kubernetes-map-type: atomic
               replayTopics:
                 description: >-
                   The topics that spec.replayTopic stands for. The Replayable condition is False
