@@ -106,7 +106,7 @@ async fn newer_value_and_tombstone_stand_unless_allowed() {
         .wait_for("Send the other 4 messages to kr-newer? [y/N]")
         .await;
     terminal.press("y\n");
-    assert_contains(&terminal.wait_for_exit(0).await, &["4 processed"]);
+    assert_contains(&terminal.wait_for_exit(0).await, &["2 were skipped"]);
     assert_eq!(
         processed(&scenario).await,
         ["newer", "", "v2", "v3", "v4", "v5"]
