@@ -45,12 +45,12 @@ async fn slow_pattern_fails_only_its_own_command() {
         ),
         (
             format!("dismiss {name} {filter} --yes"),
-            4,
+            5,
             "a where expression is too slow",
         ),
         (
             format!("replay {name} {edit} --yes"),
-            4,
+            5,
             "the edit is too slow for 0@0",
         ),
     ] {
