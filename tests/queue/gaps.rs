@@ -29,7 +29,7 @@ async fn stop(operator: &Operator) {
 
 /// Replays the open messages, and returns the keys of all records that replays have sent.
 async fn replay(queue: &Queue, name: &str) -> Vec<String> {
-    queue.create_replay(name, json!({})).await;
+    queue.create_replay(name, json!({"action": "Replay"})).await;
     assert_eq!(queue.scenario.until_finished(name).await.0, "AllSettled");
     let mut records = queue.source_records().await;
     records.retain(|record| {
