@@ -904,7 +904,7 @@ async fn chart_roles_grant_the_expected_verbs() {
         )
         .await;
     }
-    // Their specs can quote keys and header values.
+    // The specs of these kinds can quote keys and header values.
     for resource in ["dlqreplays", "dlqqueries"] {
         for (role, expected) in [("view", false), ("edit", false), ("admin", true)] {
             let user = format!("builtin-{role}");
