@@ -5,8 +5,10 @@ use crate::actors::oracle::Facts;
 use crate::actors::{Actors, ConsumerGroups, Kind, NOTICE_TIME, ShareGroups};
 use crate::faults::BatchFault;
 use crate::kafka::log::{PRODUCER_EXPIRY, record};
-use crate::kafka::{ARCHIVE, DEAD_LETTERS, GROUP, LEDGER, SOURCE};
-use crate::network::NetworkFault::{self, LostRequest, LostResponse, OrphanedRequest};
+use crate::kafka::{ARCHIVE, DEAD_LETTERS, GROUP, LEDGER, SOURCE, TopicFault};
+use crate::network::NetworkFault::{
+    self, DelayedResponse, LostRequest, LostResponse, OrphanedRequest,
+};
 use crate::rng::Rng;
 use crate::run_scripted;
 use crate::support::apply::merge_patch;
@@ -102,6 +104,28 @@ fn request_that_arrives_after_the_recovery_is_not_overtaken_by_its_key() {
         world.replay_until(crash_with(OrphanedRequest, 30_000), json!({}));
         world.wait_for_records(2);
         world.expect_end([1, 1, 1], &["b2", "a0"])
+    });
+}
+
+#[test]
+fn acknowledged_batch_stays_sent_although_its_outcome_fails_and_its_records_expire() {
+    run_scripted(|rng| {
+        let mut world = failures(rng, &["a"], 0);
+        let slow_response = BatchFault {
+            delay: 1000,
+            ..only(DelayedResponse)
+        };
+        world.replay_until(slow_response, json!({}));
+        let faults = &mut world.kafka.topic_faults;
+        faults.insert(LEDGER.into(), TopicFault::Leaderless);
+        world.run_for(60_000);
+        assert!(world.kafka.entries::<Outcome>("outcome").is_empty());
+
+        // Now only the process that sent the record knows of it.
+        let source = &mut world.kafka.logs(SOURCE)[0];
+        source.start = source.end;
+        world.kafka.topic_faults.clear();
+        world.expect_end([1, 0, 0], &["a0"])
     });
 }
 
