@@ -132,9 +132,9 @@ pub struct Start {
     /// Whether compaction can remove a replayed record before the group reads it.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub has_compacted_target: bool,
-    /// Whether the preview found copies without headers, and let them through.
+    /// Whether the preview found no copy without headers, so that none may replace an original.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
-    pub accepts_lost_headers: bool,
+    pub needs_headers: bool,
     pub at: i64,
 }
 

@@ -77,7 +77,9 @@ pub async fn new_job(
     let mut copies = observed.scan.without_headers(&observed.format);
     copies.subtract(&planned.skipped);
     let start = Start {
-        accepts_lost_headers: !is_dismissal && copies.count() > 0,
+        needs_headers: !is_dismissal
+            && observed.format.sends_copies_without_headers()
+            && copies.count() == 0,
         selected: observed.scan.selected.clone(),
         skipped: planned.skipped,
         replaced: observed.scan.from_other_topics.clone(),
@@ -393,8 +395,7 @@ fn route(
         keep_timestamp: start.destination.original_time,
         keep_error_headers: start.destination.error_headers && !start.dismisses,
         allows_inexact_copies: spec.allow_inexact_copies,
-        needs_headers: queue.format.sends_copies_without_headers()
-            && !start.accepts_lost_headers
+        needs_headers: start.needs_headers
             && !start.destination.is_elsewhere
             && !spec.allows(ProblemKind::HeadersLost),
         ids,
