@@ -91,3 +91,8 @@ pub fn is_removed_leaf(leaf: &str) -> bool {
 pub fn has_lost_its_default(field: &str) -> bool {
     field == "ShareGroupDLQ.spec.copyRecords"
 }
+
+/// The plugin gave a consumer group a first step of one. Now every first step begins with one message.
+pub fn with_current_first_step(spec: &str) -> String {
+    spec.replace(r#""initialStepSize":1,"#, r#""initialStepSize":10,"#)
+}

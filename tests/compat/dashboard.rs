@@ -1,6 +1,7 @@
 //! Sends the requests recorded in routes.tsv to the dashboard, and checks their status codes and
 //! effects.
 
+use super::breaks::with_current_first_step;
 use super::plugin::current_plugin;
 use super::queue::Queue;
 use super::{CONSUMER_GROUP_4FB64C40, R4FB64C40, Release, assert_preserved};
@@ -165,8 +166,9 @@ async fn assert_routes_preserved(release: Release) {
             .and_then(|address| address.split(['/', '?']).nth(3))
             .unwrap_or(REPLAY);
         let spec = json!(scenario.replay(replay).await.spec);
+        let expected_spec = with_current_first_step(&fill_in(expected_spec));
         assert_preserved(
-            &serde_json::from_str(&fill_in(expected_spec)).expect("JSON"),
+            &serde_json::from_str(&expected_spec).expect("JSON"),
             &spec,
             &format!("{path} spec"),
         );
