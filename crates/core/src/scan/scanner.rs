@@ -468,13 +468,15 @@ impl<'a> Scanner<'a> {
                     limits = self.source_limits(topic, main_topic);
                 }
                 let findings = self.examine(message, &content, record, &originals, &limits);
+                let target = self.classifier.scope.routing().fixed_target();
+                // A message that names no topic cannot be sent, so it needs no search.
+                let has_topic = message.dead_letter.source.topic().or(target).is_some();
                 let is_searched = match self.copies_of {
                     CopiesOf::None => false,
-                    CopiesOf::BeforeQueue => findings.may_be_resent,
+                    CopiesOf::BeforeQueue => findings.may_be_resent && has_topic,
                     CopiesOf::All => true,
                 };
                 if is_searched && let Some(record) = &record {
-                    let target = self.classifier.scope.routing().fixed_target();
                     self.copies.insert(message, &record.info, target);
                 }
                 self.result.add(message, findings);
