@@ -449,7 +449,7 @@ impl Canary {
             && observation.dlq_ready
             && !observation.extends_deadline
             && current.expired + current.skipped == 0;
-        let is_under_way = match self.phase {
+        let is_running = match self.phase {
             Phase::Sending => true,
             Phase::Settling { deadline, .. } => {
                 let sent_at = deadline - self.policy.step_timeout;
@@ -458,7 +458,7 @@ impl Canary {
             }
             Phase::BetweenSteps | Phase::Finished(_) => false,
         };
-        self.completes_step && is_undisturbed && is_under_way
+        self.completes_step && is_undisturbed && is_running
     }
 
     fn between_steps(

@@ -9,7 +9,7 @@ use tokio::time::timeout;
 
 const EXIT_TIMEOUT: Duration = Duration::from_secs(2);
 
-/// Each deletion that is under way holds a read lock.
+/// Each deletion in flight holds a read lock.
 static DELETING: RwLock<()> = RwLock::const_new(());
 
 /// Deletes the query when dropped, as after Ctrl-C or when a browser leaves the page.

@@ -209,7 +209,7 @@ async fn accepted_kafka_topic(
     })
 }
 
-/// Asks which defaults Kafka accepts only after a refusal, because dry runs are not batched.
+/// Asks which defaults Kafka accepts only after a rejection, because dry runs are not batched.
 async fn create_topic(
     object: &ShareGroupDLQ,
     admin: &Admin,

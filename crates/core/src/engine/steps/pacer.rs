@@ -51,7 +51,7 @@ struct SlowStep {
     timing: StepTiming,
 }
 
-/// The part of a step that is under way. A step that is not divided has one part.
+/// The current part of a step. A step that is not divided has one part.
 #[derive(Clone, Copy, Default)]
 struct Part {
     size: u64,
