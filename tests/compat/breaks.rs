@@ -96,3 +96,6 @@ pub fn has_lost_its_default(field: &str) -> bool {
 pub fn with_current_first_step(spec: &str) -> String {
     spec.replace(r#""initialStepSize":1,"#, r#""initialStepSize":10,"#)
 }
+
+/// These problems only warned. With this flag, a recorded command has its recorded result.
+pub const ALLOW_FORMER_WARNINGS: &str = "--allow EditUnfinished,LedgerWasLost,Tombstones";

@@ -1,7 +1,7 @@
 //! Every message keeps the state and history that a release since 675e2ee2 gave it, and unfinished
 //! replays continue. fixtures/README.md says what happened to each offset.
 
-use super::breaks::{WRITTEN_FORMAT, rename_problems, sort_problems};
+use super::breaks::{ALLOW_FORMER_WARNINGS, WRITTEN_FORMAT, rename_problems, sort_problems};
 use super::packs::assert_packing_changes_nothing;
 use super::plugin::{Session, current_plugin};
 use super::queue::Queue;
@@ -91,13 +91,17 @@ impl Upgraded {
             let cells: Vec<_> = row.split('\t').collect();
             let mut recorded: Value = serde_json::from_str(cells[2]).expect("JSON");
             rename_problems(&mut recorded);
-            let (mut output, mut printed) = self.session.run_json(cells[0]).await;
+            let mut command = cells[0].to_owned();
+            if command.starts_with("preview ") {
+                command = format!("{command} {ALLOW_FORMER_WARNINGS}");
+            }
+            let (mut output, mut printed) = self.session.run_json(&command).await;
             let deadline = Instant::now() + WAIT_TIMEOUT;
             while output.status.success()
                 && lacks_count(&recorded, &printed)
                 && Instant::now() < deadline
             {
-                (output, printed) = self.session.run_json(cells[0]).await;
+                (output, printed) = self.session.run_json(&command).await;
             }
 
             assert_eq!(
@@ -154,9 +158,14 @@ impl Upgraded {
     }
 
     async fn start_with_token(&mut self, preview: &str) {
+        self.start_with_flags(preview, "").await;
+    }
+
+    async fn start_with_flags(&mut self, preview: &str, flags: &str) {
         let previews = self.snapshot.previews();
         let token = string_at(&previews[preview], "/token");
-        self.run(&format!("start {preview} --token {token}")).await;
+        let command = format!("start {preview} --token {token} {flags}");
+        self.run(command.trim_end()).await;
     }
 
     async fn start_previews(&mut self, topic: &str) {
@@ -506,7 +515,9 @@ async fn assert_hold_lasts_until_a_user_replays(release: Release, still_open: i6
     upgraded.until_auto_replay_matches().await;
 
     // This preview's problem has a type and a subtype.
-    upgraded.start_with_token("held").await;
+    upgraded
+        .start_with_flags("held", ALLOW_FORMER_WARNINGS)
+        .await;
     upgraded.assert_sends("held", &source, "0").await;
     upgraded
         .queue
