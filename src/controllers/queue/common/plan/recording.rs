@@ -12,7 +12,7 @@ use crate::api::{
 };
 use crate::controllers::queue::common::observe::snapshot::QueueState;
 use crate::kafka::admin::{Topic, TopicLookup};
-use crate::kafka::topic_id_text;
+use crate::kafka::{parse_topic_id, topic_id_text};
 use redrive_core::backlog::{REPORTED_FOR, parse_offsets};
 use redrive_core::time::Millis;
 use std::collections::BTreeMap;
@@ -135,8 +135,7 @@ impl<'a> Update<'a> {
     }
 
     fn topic_exists(&mut self, topic: &Topic, kafka: &QueueState<'_>) {
-        let id = Some(topic_id_text(topic.id));
-        if self.recording.topic_id == id {
+        if self.recording.topic_id.as_deref().and_then(parse_topic_id) == Some(topic.id) {
             // A broker that lags behind the topic's creation has reported it missing.
             let gaps = &mut self.recording.gaps;
             gaps.retain(|gap| gap.cause != GapCause::TopicDeleted || gap.until.is_some());
@@ -147,7 +146,7 @@ impl<'a> Update<'a> {
             self.recording.since = None;
             self.recording.ends.clear();
         }
-        self.recording.topic_id = id;
+        self.recording.topic_id = Some(topic_id_text(topic.id));
 
         if let Some(stats) = kafka.backlog
             && let Some(truncated) = &stats.truncated
