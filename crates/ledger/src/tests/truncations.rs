@@ -56,6 +56,11 @@ fn truncation_frees_dead_letters_that_are_their_own_source() {
         ..sent("1-2", "1-2", "101-102", 1)
     };
     let mut entries = replay("old", 1, sent, true);
+    let LedgerEntry::Start(start) = &mut entries[0] else {
+        panic!("expected a start entry")
+    };
+    start.dead_letter_topic = "dlq".into();
+    start.destination.topic = Some("orders".into());
     entries.push(truncation());
     let index = ReplayIndex::new(&history(entries), DLQ, "g", None);
     let is_closed = |offset| {

@@ -221,7 +221,7 @@ mod tests {
         let blocked = "(PayloadUnavailable). Fix that first";
         let rows = [
             (
-                ProblemKind::HeadersLost,
+                ProblemKind::AlreadyReplayed,
                 "5 messages. To replay exactly these messages, run `kubectl redrive start first",
             ),
             (ProblemKind::PayloadUnavailable, blocked),

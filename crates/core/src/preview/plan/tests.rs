@@ -404,6 +404,7 @@ fn hazard_blocks_its_messages_unless_they_are_skipped_allowed_or_copied() {
         observed
             .topics
             .insert("scratch".into(), samples::topic_info("scratch", 0..0, &[]));
+        observed.readers = compacted_with_consumer().readers;
         change(&mut observed);
         for (spec, blocks, skipped) in [
             (json!({}), true, 0),

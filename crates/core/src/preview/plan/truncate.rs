@@ -146,7 +146,11 @@ mod tests {
 
     #[test]
     fn problems_fit_the_schema_and_blocking_ones_are_kept_first() {
-        let of_kind = |kind: &ProblemKind| [1, 2].map(|n| Problem::of(*kind, n, "cause"));
+        let of_kind = |kind: &ProblemKind| {
+            let problem = Problem::of(*kind, 1, "cause");
+            let count = if problem.blocking { 1 } else { 2 };
+            vec![problem; count]
+        };
         let all = Vec::from_iter(ProblemKind::ALL.iter().rev().flat_map(of_kind));
         let blocking = |list: &[Problem]| list.iter().filter(|it| it.blocking).count();
         let kept = problems(all.clone());
