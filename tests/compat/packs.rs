@@ -8,9 +8,9 @@ use super::stored::{dead_letter_topic_id, expand_offset_sets, restore_ledger, st
 use super::{CONSUMER_GROUP_13D845B1, R13D845B1, Release, SIBLINGS, assert_preserved};
 use crate::queue::World;
 use crate::replay::cost::empty_queue;
-use crate::support::Kafka;
 use crate::support::packing::InMemory;
 use crate::support::packing::PACK_AT_ONCE;
+use crate::support::{Kafka, WAIT_TIMEOUT};
 use base64::{Engine, prelude::BASE64_STANDARD};
 use redrive::api::{DLQReplay, replay_status};
 use redrive::kafka::TopicId;
@@ -19,6 +19,7 @@ use redrive::ledger::{ActionKind, Follower, FormatMarker, History, Pack, ReplayI
 use serde_json::{Value, json};
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
+use std::time::Instant;
 
 /// Returns the JSON of the runs in the body of a pack's record.
 fn unpack(record: &Value) -> String {
@@ -151,7 +152,16 @@ async fn states_and_log(queue: &Queue) -> Vec<Value> {
         "messages {queue} --limit 500 --include-replayed",
         "log {queue} --limit 100",
     ] {
-        let (output, mut printed) = session.run_json(command).await;
+        let (mut output, mut printed) = session.run_json(command).await;
+        // On a busy machine, a query gives up on its count, and with it on the next attempts.
+        let deadline = Instant::now() + WAIT_TIMEOUT;
+        while command.starts_with("messages")
+            && output.status.success()
+            && !printed.to_string().contains("nextAttempt")
+            && Instant::now() < deadline
+        {
+            (output, printed) = session.run_json(command).await;
+        }
         assert!(printed["items"][0].is_object(), "{command}: {output:?}");
         answers.push(printed["items"].take());
     }
