@@ -77,7 +77,7 @@ fn suggestion<'a>(claims: &Claims<'_>, evidence: &'a Evidence) -> Option<&'a Str
 
 /// Returns a listed group that sampled dead letters name as their owner. Other names are never
 /// shown, because a wrong mapping can take them from a header with payload data.
-fn sampled_owner<'a>(evidence: &'a Evidence) -> Option<&'a String> {
+fn sampled_owner(evidence: &Evidence) -> Option<&String> {
     let groups = &evidence.groups;
     evidence.samples.of_others.iter().find_map(|failure| {
         let name = &failure.owner;

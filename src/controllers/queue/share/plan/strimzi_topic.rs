@@ -117,15 +117,12 @@ impl Planner<'_> {
     fn plan_absent(&self) -> (Check, Vec<KafkaAction>) {
         let name = &self.kafka.topic_name;
         let never_create = self.object.spec.topic.create == CreatePolicy::Never;
-        let topic = match &self.kafka.topic {
-            TopicLookup::Found(topic) => topic,
-            _ => {
-                let obstacle = self.kafka.setup(self.object).uncreatable();
-                if let Some(blocker) = obstacle.map(Check::from).or_else(|| self.check_search()) {
-                    return (blocker, vec![]);
-                }
-                return self.write(Reason::Creating, self.new_kafka_topic(None, String::new()));
+        let TopicLookup::Found(topic) = &self.kafka.topic else {
+            let obstacle = self.kafka.setup(self.object).uncreatable();
+            if let Some(blocker) = obstacle.map(Check::from).or_else(|| self.check_search()) {
+                return (blocker, vec![]);
             }
+            return self.write(Reason::Creating, self.new_kafka_topic(None, String::new()));
         };
         let configs = match self.usable_configs(topic) {
             Ok(configs) => configs,
