@@ -46,12 +46,12 @@ async fn slow_pattern_fails_only_its_own_command() {
         (
             format!("dismiss {name} {filter} --yes"),
             5,
-            "a where expression is too slow",
+            "A where expression is too slow",
         ),
         (
             format!("replay {name} {edit} --yes"),
             5,
-            "the edit is too slow for 0@0",
+            "The edit is too slow for 0@0",
         ),
     ] {
         let before = scenario.operator.cpu_time();
