@@ -65,7 +65,7 @@ pub struct Declared {
     queues: Mutex<Vec<DeclaredQueue>>,
     /// The first ShareGroupDLQ of each group, as `<namespace>/<name>`.
     share_groups: Mutex<BTreeMap<String, String>>,
-    /// The topics that Strimzi is told to create or change.
+    /// The topics that a KafkaTopic in the input creates or changes.
     kafka_topics: Mutex<BTreeSet<String>>,
 }
 
@@ -81,7 +81,7 @@ impl Declared {
     }
 
     /// Returns an earlier ShareGroupDLQ for the same group.
-    pub fn rival(&self, queue: &dyn QueueResource) -> Option<String> {
+    pub fn conflicting(&self, queue: &dyn QueueResource) -> Option<String> {
         let first = self.share_groups.lock().get(queue.group_id()).cloned();
         first.filter(|first| *first != full_name(queue))
     }

@@ -57,7 +57,7 @@ fn in_manifest(direct: &Direct, manifest: &Manifest) -> Option<Statement> {
     match manifest {
         Manifest::Consumer(queue) => verify::names_ledger(&queue.spec, &direct.ledger_topic),
         Manifest::Share(queue) => {
-            let other = direct.declared.rival(&**queue)?;
+            let other = direct.declared.conflicting(&**queue)?;
             let message = format!(
                 "ShareGroupDLQ {other} has the same group, and only one can configure it. Remove \
                  one, or correct its spec.groupId"

@@ -1,4 +1,4 @@
-//! Deletes a query that nobody waits for anymore, which also stops the operator's work on it.
+//! Deletes a query whose command has ended, which also stops the operator's work on it.
 
 use kube::Api;
 use kube::api::DeleteParams;
