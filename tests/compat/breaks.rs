@@ -40,8 +40,8 @@ pub fn delete_removed_names(value: &mut Value) {
 /// `HeadersLost/Tombstones` becomes `Tombstones`.
 pub fn current_problem_name(recorded: &str) -> &str {
     match recorded.split_once('/') {
-        // This warning shared its subtype with the problem that blocks.
-        Some(("HeadersLost", "InexactCopy")) => "InexactCopyAllowed",
+        Some((_, "EditUnused")) => "EditSuspect",
+        Some((_, "OtherVersionSent")) => "EditMismatch",
         Some((_, subtype)) => subtype,
         None => recorded,
     }
@@ -49,15 +49,23 @@ pub fn current_problem_name(recorded: &str) -> &str {
 
 /// Applies [`current_problem_name`] to the preview of a recorded DLQReplay.
 pub fn rename_problems(replay: &mut Value) {
-    let problems = replay
-        .pointer_mut("/status/preview/problems")
-        .and_then(Value::as_array_mut);
-    for problem in problems.into_iter().flatten() {
+    let Some(Value::Object(preview)) = replay.pointer_mut("/status/preview") else {
+        return;
+    };
+    let Some(Value::Array(mut problems)) = preview.remove("problems") else {
+        return;
+    };
+    // This warning only repeated the difference between `entries` and `messages`.
+    problems.retain(|problem| problem["type"] != "DuplicateEntries");
+    for problem in &mut problems {
         let fields = problem.as_object_mut().expect("a problem");
         if let Some(Value::String(subtype)) = fields.remove("subtype") {
             let recorded = format!("{}/{subtype}", fields["type"].as_str().expect("a type"));
             fields.insert("type".into(), current_problem_name(&recorded).into());
         }
+    }
+    if !problems.is_empty() {
+        preview.insert("problems".into(), problems.into());
     }
 }
 

@@ -11,7 +11,7 @@ use redrive::api::dlq_query::{Content, MessagesQuestion};
 use serde_json::json;
 
 #[tokio::test]
-async fn uncommitted_messages_and_short_timeouts_block() {
+async fn uncommitted_messages_block_but_a_short_timeout_does_not() {
     let name = "fw-uncommitted";
     let scenario = GroupScenario::start(name).await;
     fail_records(&scenario, RECOVERER, 3).await;
@@ -32,18 +32,7 @@ async fn uncommitted_messages_and_short_timeouts_block() {
     let preview = scenario
         .preview("short", json!({"canary": {"stepTimeoutSeconds": 44}}))
         .await;
-    assert_blockers(&preview, &["BelowCommitInterval"]);
-    let message = &problem(&preview, "BelowCommitInterval").message;
-    assert!(
-        message.contains("120"),
-        "the message names the timeout to use: {message}"
-    );
-    assert_blockers(
-        &scenario
-            .preview("long", json!({"canary": {"stepTimeoutSeconds": 120}}))
-            .await,
-        &[],
-    );
+    assert_blockers(&preview, &[]);
     assert_eq!(replayed(&scenario).await, []);
 }
 
@@ -121,7 +110,7 @@ async fn unknown_retry_topics_block_until_declared() {
         .await;
     scenario.until_open(1).await;
     let preview = scenario.preview("unknown", json!({})).await;
-    assert_blockers(&preview, &["RetryTopicsUnknown"]);
+    assert_blockers(&preview, &["RetryTopicMismatch"]);
 
     scenario
         .base

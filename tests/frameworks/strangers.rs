@@ -40,7 +40,6 @@ async fn oversized_batch_in_a_similar_topic_stops_nothing() {
     scenario.until_open(3).await;
     let preview = scenario.preview("all", json!({})).await;
     assert_blockers(&preview, &[]);
-    assert!(problem(&preview, "TopicsUnread").message.contains(stranger));
     let user = User::in_namespace(name).await;
     user.run(&format!("messages {name}"), 0).await;
 

@@ -212,9 +212,9 @@ async fn hidden_broker_configs_only_warn() {
     assert_eq!(reason, "AllSettled");
     let problems = status.preview.expect("a preview").problems;
     assert!(
-        problems
+        !problems
             .iter()
-            .any(|problem| problem.is(ProblemKind::FencingUnverified)),
+            .any(|problem| problem.is(ProblemKind::NotFenceable)),
         "{problems:?}"
     );
 }

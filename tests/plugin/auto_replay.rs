@@ -374,7 +374,7 @@ async fn accepting_a_lost_ledger_resends_nothing() {
     scenario.create_replay("by-hand", json!({})).await;
     assert_eq!(
         scenario.until_previewed("by-hand").await.problems[0].name(),
-        "LedgerIsLost"
+        "LedgerWasLost"
     );
     // Another queue has created the next ledger by the time that the command is run.
     let ledger = LedgerSpec::new(scenario.ledger(), 1, Some(1));

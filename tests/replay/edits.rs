@@ -55,7 +55,7 @@ async fn token_and_remainder_do_not_inherit_an_edit() {
     let other_edit = json!({"edit": {"rules": [r#". |= sub("^"; "newer-")"#]}});
     for (name, spec, kind, blocks, messages) in [
         ("whole", json!({}), "EditUnfinished", true, 2),
-        ("other", other_edit, "EditedBefore", false, 1),
+        ("other", other_edit, "EditSuspect", false, 1),
     ] {
         scenario.create_replay(name, spec).await;
         let problems = scenario.until_previewed(name).await.problems;

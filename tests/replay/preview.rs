@@ -313,11 +313,6 @@ async fn reports_target_problems_and_duplicate_dead_letters() {
     scenario.create_replay("duplicates", json!({})).await;
     let preview = scenario.until_previewed("duplicates").await;
     assert_eq!((preview.messages, preview.entries), (6, 7));
-    assert!(
-        has_problem(&preview, ProblemKind::DuplicateEntries),
-        "{:?}",
-        preview.problems
-    );
 }
 
 #[tokio::test]

@@ -609,7 +609,7 @@ async fn preview_reports_aborted_originals_and_newer_keys() {
 }
 
 #[tokio::test]
-async fn preview_reports_expiring_payloads_and_future_timestamps() {
+async fn old_and_future_timestamps_do_not_block() {
     let scenario = Scenario::with_dead_letters("sources-times", 2).await;
     let day = 86_400_000;
     let now = now_millis();
@@ -635,13 +635,10 @@ async fn preview_reports_expiring_payloads_and_future_timestamps() {
     scenario.create_replay("plan", json!({})).await;
     let preview = scenario.until_previewed("plan").await;
     assert_eq!(preview.messages, 4, "{}", preview.summary);
-    assert_eq!(
-        problem(&preview, ProblemKind::PayloadExpiresSoon).messages,
-        1
-    );
-    assert_eq!(
-        problem(&preview, ProblemKind::TimestampsImplausible).messages,
-        1
+    assert!(
+        preview.problems.iter().all(|problem| !problem.blocking),
+        "{:?}",
+        preview.problems
     );
 }
 

@@ -471,11 +471,9 @@ async fn with_crc32_keys(name: &str) -> Scenario {
 
 /// Previews a replay and returns its warnings about keys.
 async fn key_warnings(scenario: &Scenario, name: &str, spec: Value) -> Vec<Problem> {
-    const KINDS: [ProblemKind; 5] = [
+    const KINDS: [ProblemKind; 3] = [
         ProblemKind::KeyOrder,
-        ProblemKind::ToleranceReordersKeys,
         ProblemKind::PartitionsDiffer,
-        ProblemKind::KeyHashDiffers,
         ProblemKind::NewerRecordSameKey,
     ];
     scenario.create_replay(name, spec).await;
@@ -487,7 +485,7 @@ async fn key_warnings(scenario: &Scenario, name: &str, spec: Value) -> Vec<Probl
 }
 
 #[tokio::test]
-async fn preview_warns_when_keys_would_move_or_be_reordered() {
+async fn preview_warns_when_keys_would_move() {
     let scenario = with_crc32_keys("targets-wider").await;
     let topic = "targets-wider-scratch";
     scenario
@@ -511,19 +509,6 @@ async fn preview_warns_when_keys_would_move_or_be_reordered() {
     assert_eq!(
         key_warnings(&scenario, "hashed", json!({"target": target})).await,
         []
-    );
-    let warnings = key_warnings(
-        &scenario,
-        "tolerant",
-        json!({"target": target, "canary": {"maxReturned": 1}}),
-    )
-    .await;
-    let [warning] = &warnings[..] else {
-        panic!("{warnings:?}")
-    };
-    assert_eq!(
-        (warning.name(), warning.messages),
-        ("ToleranceReordersKeys", 30)
     );
 }
 

@@ -125,6 +125,9 @@ struct Run {
     /// Whether the ledger had a claim with a higher lease term. That owner may be active and must
     /// not be fenced again.
     has_stale_term: bool,
+    /// Whether the replay was paused when this run took it over. The status shows the pause before
+    /// the claim completes, so a user may resume it by then.
+    began_paused: bool,
     /// How often the claim that this run replaced came from another installation.
     foreign_claims: u32,
     /// The target topic whose deletion or recreation ended the replay.
@@ -136,6 +139,7 @@ struct Run {
 impl Run {
     fn new(mut job: Job, requests: Receiver<Requests>, progress: Arc<StatusReporter>) -> Self {
         let (account, index) = std::mem::take(&mut job.prior_progress);
+        let began_paused = requests.borrow().suspend;
         Self {
             job,
             requests,
@@ -147,6 +151,7 @@ impl Run {
             producer: None,
             phase: Phase::Starting,
             has_stale_term: false,
+            began_paused,
             foreign_claims: 0,
             lost_target: None,
             replaced: None,

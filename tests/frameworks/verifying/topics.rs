@@ -100,7 +100,7 @@ async fn messages_that_a_typo_in_the_source_topics_parked_are_sent_after_the_cor
     let mut queue = with_auto_replay(fast_queue("Spring"));
     queue["sourceTopics"] = json!(["vf-suorces"]);
     scenario.apply_queue(queue.clone()).await;
-    until_held(&scenario, "UndeclaredSource").await;
+    until_held(&scenario, "UnknownSource").await;
     until_contradicted(
         &scenario,
         "SourceTopicMismatch",

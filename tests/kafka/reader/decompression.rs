@@ -69,8 +69,8 @@ async fn huge_error_headers_are_not_buffered_and_can_be_dropped() {
     let problems = scenario.until_previewed("preview").await.problems;
     let problem = problems
         .iter()
-        .find(|problem| problem.is(ProblemKind::ErrorHeadersTooLarge))
-        .expect("ErrorHeadersTooLarge");
+        .find(|problem| problem.is(ProblemKind::TooLarge))
+        .expect("TooLarge");
     assert!(
         problem
             .message

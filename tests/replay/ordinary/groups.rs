@@ -132,7 +132,7 @@ async fn live_consumer_group_without_commits_only_warns() {
     let owners = async || admin.partition_owners(topic).await.expect("the members");
     until("the assignment", owners, |owners| owners.len() == 3).await;
     let plan = preview(&scenario, "plan", json!({"target": {"topic": topic}})).await;
-    assert!(!problem(&plan, ProblemKind::PositionUncommitted).blocking);
+    assert!(!problem(&plan, ProblemKind::GroupNotInitialized).blocking);
     replay_expecting(&scenario, "plan", "AllSettled").await;
 }
 

@@ -79,12 +79,8 @@ async fn trust_sources_overrides_a_guess_caused_by_clock_skew() {
         .await;
     scenario.start_consumer(accept()).await;
     let plan = preview(&scenario, "plan", json!({})).await;
-    let guess = problem(&plan, ProblemKind::SourceMayBeRecreated);
+    let guess = problem(&plan, ProblemKind::PositionsSuspect);
     assert_eq!((guess.messages, guess.blocking), (1, true));
-    assert_eq!(
-        problem(&plan, ProblemKind::TimestampsImplausible).messages,
-        1
-    );
     for part in [
         "may have been recreated",
         "a record from 20",
@@ -189,7 +185,7 @@ async fn original_timestamps_are_kept_and_checked_against_retention() {
             json!({"target": {"topic": topic, "timestamp": "Original"}}),
         )
         .await;
-        let retention_problem = problem(&plan, ProblemKind::TimestampsTooOld);
+        let retention_problem = problem(&plan, ProblemKind::OriginalTimestamps);
         assert!(
             retention_problem.blocking && retention_problem.message.contains(config),
             "{retention_problem:?}"

@@ -99,12 +99,21 @@ impl Problem {
             || matches!(operation, Operation::Preview | Operation::Replay)
     }
 
+    /// Whether a replay may go ahead although nobody reads the problem. A kind that would block the
+    /// whole replay is harmless where its rule only warns.
+    pub fn is_harmless(&self) -> bool {
+        let Some(kind) = ProblemKind::named(self.name()) else {
+            return false;
+        };
+        let lacks_evidence =
+            kind.scope() == ProblemScope::Replay && kind.severity() == ProblemSeverity::Blocks;
+        !self.blocking && (lacks_evidence || kind.automatic_handling() == AutomaticHandling::Sends)
+    }
+
     /// Whether the problem blocks, and every remedy for it needs another DLQReplay.
     pub fn needs_new_preview(&self) -> bool {
         // Neither an edit nor a selection can be corrected in place.
-        let is_typed = self.is(ProblemKind::EditFailed)
-            || self.is(ProblemKind::EditErases)
-            || self.is(ProblemKind::ExclusionUnused);
+        let is_typed = self.is(ProblemKind::EditFailed) || self.is(ProblemKind::ExclusionUnused);
         self.blocking
             && (is_typed || !self.remedies.is_empty())
             && !self.remedies.iter().any(Remedy::keeps_preview)

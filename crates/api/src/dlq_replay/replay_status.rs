@@ -107,9 +107,10 @@ pub fn lacks_coordinates(replay: &DLQReplay) -> bool {
         .replay_topic
         .as_deref()
         .is_some_and(|name| !depends_on_source(name));
-    let all_have_topics = !preview.problems.iter().any(|problem| {
-        problem.is(ProblemKind::NoCoordinates) || problem.is(ProblemKind::FormatPending)
-    });
+    let all_have_topics = !preview
+        .problems
+        .iter()
+        .any(|problem| problem.is(ProblemKind::NoCoordinates));
     (target_topic(replay).is_some() || has_one_replay_topic || all_have_topics)
         && preview.without_coordinates.unwrap_or(0) > 0
 }

@@ -91,8 +91,6 @@ pub struct PreviewObservation {
     /// The replay that `selection.remainderOf` names.
     pub remainder_of: Option<StartedReplay>,
     pub lineage: Arc<Lineage>,
-    /// The related topics that could not be searched for copies.
-    pub unread_topics: BTreeSet<String>,
     pub scan: ScanResult,
     /// Set if originals were searched for.
     pub lookups: Option<Arc<Lookups>>,
@@ -332,7 +330,6 @@ pub async fn observe(
         earlier,
         remainder_of,
         lineage: past.lineage.clone(),
-        unread_topics: past.redeliveries.unread_topics.clone(),
         scan,
         // An open transaction may hide others.
         others: others.filter(|others| others.open > 0 || held_back == 0),

@@ -92,10 +92,9 @@ pub fn denied_operations(lookup: &TopicLookup, are_configs_denied: bool) -> Vec<
 /// Whether a broker rejects the writes of a fenced producer.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Verification {
+    /// This includes a broker that hides the config, which is on by default.
     On,
     Off,
-    /// The broker hides the config, which is on by default.
-    Hidden,
     Unsupported,
 }
 
@@ -108,7 +107,7 @@ pub async fn verification(admin: &Admin) -> Result<BTreeMap<i32, Verification>, 
         {
             Some(configs) if configs.is_true(VERIFICATION) => Verification::On,
             Some(_) => Verification::Off,
-            None if admin.can_verify_transactions(id).await? => Verification::Hidden,
+            None if admin.can_verify_transactions(id).await? => Verification::On,
             None => Verification::Unsupported,
         };
         brokers.insert(id, state);

@@ -33,8 +33,6 @@ pub struct CommitRule {
     pub interval_seconds: i32,
     /// How long a dead letter may take to appear after its record was committed.
     pub grace_period: Millis,
-    /// The step timeout that suits the commit interval.
-    pub step_timeout_seconds: i32,
     declared_retry_topics: Vec<RetryTopic>,
 }
 
@@ -120,7 +118,6 @@ impl CommitRule {
             is_share_group: false,
             interval_seconds: spec.commit_interval(),
             grace_period: Millis::from(spec.grace_period()) * 1000,
-            step_timeout_seconds: spec.canary().step_timeout_seconds,
             declared_retry_topics: spec.retry_topics.clone(),
         }
     }

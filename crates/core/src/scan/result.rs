@@ -57,9 +57,6 @@ pub struct Findings {
     pub compacted_away: bool,
     /// The original record belongs to an aborted transaction.
     pub aborted: bool,
-    /// The timestamp of the message or of its dead letter is impossible.
-    pub implausible: bool,
-    pub expires_soon: bool,
     pub schemas: NamedSchemas,
     pub too_large: bool,
     /// The context headers would be forwarded and exceed the size limit.
@@ -207,8 +204,6 @@ pub struct WrongPositions {
 pub struct RecordChecks {
     /// The timestamp of the oldest original record, in milliseconds since the epoch.
     pub oldest_timestamp: Option<i64>,
-    /// Messages that reached the group's delivery limit.
-    pub at_delivery_limit: u64,
     pub delivery_times: DeliveryTimes,
     pub too_large: PartitionSets,
     pub context_too_large: PartitionSets,
@@ -222,8 +217,6 @@ pub struct RecordChecks {
     /// The messages by the schemas of their keys and values, for up to [`MAX_SCHEMAS`] each.
     pub by_key_schema: BTreeMap<SchemaId, PartitionSets>,
     pub by_value_schema: BTreeMap<SchemaId, PartitionSets>,
-    pub implausible: u64,
-    pub expires_soon: u64,
 }
 
 /// The keys of the selected messages, and how they were partitioned.
@@ -400,9 +393,6 @@ impl ScanResult {
     }
 
     fn count_details(&mut self, dead_letter: &DeadLetter, findings: &Findings) {
-        self.records.implausible += u64::from(findings.implausible);
-        self.records.expires_soon += u64::from(findings.expires_soon);
-        self.records.at_delivery_limit += u64::from(dead_letter.cause == Cause::DeliveryLimit);
         if let Some(produced_at) = findings.original_timestamp {
             self.records.delivery_times.add(dead_letter, produced_at);
         }

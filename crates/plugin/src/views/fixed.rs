@@ -15,8 +15,7 @@ use jiff::Timestamp;
 use redrive_api::dlq_query::{FailureCause, RecoveryState, WhyAnswer};
 use redrive_api::outcome::Reason;
 use redrive_api::{
-    AutomaticHandling, DLQReplay, DLQReplaySpec, Preview, Problem, ProblemKind, ProblemSeverity,
-    Selection, SpecField, Tolerance,
+    DLQReplay, DLQReplaySpec, Preview, Problem, ProblemKind, Selection, SpecField, Tolerance,
 };
 use serde::Serialize;
 use std::collections::BTreeSet;
@@ -280,15 +279,10 @@ fn choose(answer: &WhyAnswer) -> Option<(BTreeSet<usize>, CauseSelection)> {
 /// Nobody reads the warnings here, so only those pass that an automatic replay would ignore. Age
 /// passes too, because the preview blocks on any evidence that an old message was resent.
 fn needs_a_person(problem: &Problem, spec: &DLQReplaySpec) -> bool {
-    let is_harmless = |kind: &ProblemKind| {
-        problem.is(*kind)
-            && kind.severity() == ProblemSeverity::Warns
-            && kind.automatic_handling() == AutomaticHandling::Sends
-    };
     let skips_superseded = spec.selection.as_ref().is_some_and(|it| it.skip_superseded);
     let is_skipped = skips_superseded && problem.is(ProblemKind::Superseded);
     let is_only_old = problem.is(ProblemKind::PredatesQueue);
-    problem.blocking || !(is_skipped || is_only_old || ProblemKind::ALL.iter().any(is_harmless))
+    problem.blocking || !(is_skipped || is_only_old || problem.is_harmless())
 }
 
 /// Applies a remedy that makes the replay send less. Returns how many messages it leaves out.
@@ -305,10 +299,6 @@ fn leave_out(problem: &Problem, spec: &mut DLQReplaySpec) -> Option<i64> {
             }
             SpecField::SkipSuperseded if !selection.skip_superseded => {
                 selection.skip_superseded = true
-            }
-            SpecField::MaxReturned if !spec.canary.max_returned.is_zero() => {
-                spec.canary.max_returned = Tolerance::default();
-                return Some(0);
             }
             _ => continue,
         }

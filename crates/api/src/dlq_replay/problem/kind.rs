@@ -17,10 +17,10 @@ pub enum ProblemScope {
 /// What a problem means for a user's replay.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum ProblemSeverity {
-    /// The replay does not start, unless it skips the affected messages.
+    /// The replay does not start, unless it skips the affected messages. The kind's rule only warns
+    /// where it has no evidence of harm.
     Blocks,
-    /// Like `Blocks`, but `spec.allow` overrides it. The kind's rule only warns where it has no
-    /// evidence of harm.
+    /// Like `Blocks`, but `spec.allow` overrides it.
     Guards,
     /// The replay starts anyway.
     Warns,
@@ -50,7 +50,6 @@ enum FixedRemedy {
 }
 
 const ANOTHER_TARGET: FixedRemedy = Choose("choose another target", SpecField::TargetTopic);
-const USE_SOURCE: FixedRemedy = Set("use the source topic instead", SpecField::ToSource, "true");
 const COULD_UNDO: &str = "a replay could undo a newer value or a deletion of <its key|their keys>";
 
 struct ProblemRow {
@@ -122,19 +121,10 @@ problems! {
         held: "the queue's mapping found no position in <its dead letter|their dead letters> at \
                the time. If the application writes one now, add it to the mapping. Preview and \
                replay <it|them> by hand";
-    /// The queue was created before a dead letter could show its format.
-    FormatPending: Messages, Blocks, Holds,
-        remedies: [Manual(
-            "run kubectl redrive create again with this group and its --dead-letter-topic",
-        )];
     InternalTopic: Messages, Blocks, Holds,
         remedies: [Exclude];
-    ReplayTopicInvalid: Messages, Blocks, Waits,
-        remedies: [USE_SOURCE];
-    ReplayTopicMissing: Messages, Blocks, Waits,
-        remedies: [USE_SOURCE];
-    ReplayTopicUnread: Messages, Blocks, Waits,
-        remedies: [USE_SOURCE];
+    ReplayTopicUnusable: Messages, Blocks, Waits,
+        remedies: [Set("use the source topic instead", SpecField::ToSource, "true")];
     NotCommitted: Messages, Blocks, Waits,
         remedies: [
             Manual(
@@ -153,33 +143,19 @@ problems! {
     PayloadUnavailable: Messages, Blocks, Holds,
         remedies: [Exclude];
     InexactCopy: Messages, Blocks, Holds,
-        remedies: [
-            Set("send the <copy|copies> anyway", SpecField::AllowInexactCopies, "true"),
-            Exclude,
-        ],
         held: "only the application's <copy is|copies are> left, which may differ from the \
                original";
     EncryptedForSource: Messages, Blocks, Waits;
-    EditFailed: Messages, Blocks, Holds,
-        remedies: [Exclude];
-    /// The edit copies a path that no message has over a value.
-    EditErases: Messages, Blocks, Holds;
+    EditFailed: Messages, Blocks, Holds;
+    /// An earlier replay was to send the messages with another edit, or has sent them with one.
     EditMismatch: Messages, Blocks, Holds,
         remedies: [Exclude];
-    OtherVersionSent: Messages, Blocks, Holds,
-        remedies: [Exclude];
     TooLarge: Messages, Blocks, Holds,
-        remedies: [Manual("increase that limit"), Exclude],
-        held: "<it exceeds|they exceed> the topic's max.message.bytes. Raise that before you send \
-               <it|them>";
-    ErrorHeadersTooLarge: Messages, Blocks, Holds,
-        remedies: [Exclude, Set("drop those headers", SpecField::ErrorHeaders, "Drop")];
+        held: "<it is|they are> too large to send. A preview names the limit";
     KeyRequired: Messages, Blocks, Holds,
         remedies: [ANOTHER_TARGET, Exclude];
     SourceRecreated: Messages, Blocks, Holds,
         remedies: [Exclude];
-    /// Records are newer than their dead letters, which a producer's clock could also explain.
-    SourceMayBeRecreated: Messages, Blocks, Holds;
     // `trustSources` overrides this too, but it is not offered, because other positions are known
     // to be wrong.
     PositionsDisputed: Messages, Blocks, Holds,
@@ -193,14 +169,9 @@ problems! {
         held: "the queue's mapping does not fit <its dead letter|their dead letters>. A change to \
                the queue's spec checks <it|them> again";
     PositionsSuspect: Messages, Blocks, Holds,
-        remedies: [Exclude],
         held: "<its dead letter|their dead letters> may name the wrong record. Send <it|them> \
                only if the preview lists what really failed";
-    UnknownSource: Messages, Blocks, Holds,
-        remedies: [Manual("start its consumers, or grant Describe"), Exclude];
-    /// The source is not among those that the queue lists.
-    UndeclaredSource: Messages, Blocks, Holds,
-        remedies: [Manual("add the topic there if the application reads it"), Exclude];
+    UnknownSource: Messages, Blocks, Holds;
 
     // Messages that a user may send, but an automatic replay does not.
 
@@ -209,10 +180,7 @@ problems! {
     Superseded: Messages, Warns, Holds,
         held: COULD_UNDO;
     LedgerWasLost: Messages, Guards, Holds,
-        remedies: [Manual("check the application, and dismiss what it has processed"), Exclude],
         held: "<it|they> failed before the ledger was lost, and may have been handled already";
-    /// The ledger is gone, and the user has not accepted the loss yet.
-    LedgerIsLost: Messages, Warns, Holds;
     /// `status.preview.received` has the details.
     ReceivedSince: Messages, Warns, Holds;
     PredatesQueue: Messages, Guards, Holds,
@@ -244,7 +212,8 @@ problems! {
     ExclusionUnused: Selection, Blocks, Waits;
     /// A filter reads a path that no dead letter, schema or sample of the source has.
     PathUnknown: Selection, Guards, Waits;
-    EditUnused: Replay, Guards, Waits;
+    /// The edit may not do what was meant. That blocks only if the messages show a slip.
+    EditSuspect: Replay, Guards, Waits;
 
     // Problems that stop any replay.
 
@@ -256,76 +225,37 @@ problems! {
     DeadLettersWouldBeLost: Replay, Blocks, Waits;
     GroupNotInitialized: Replay, Blocks, Waits;
     NoSettlingGroup: Replay, Blocks, Waits;
-    RetryTopicsUnknown: Replay, Blocks, Waits;
-    /// The queue takes a retry topic for its dead-letter topic.
-    StillRetried: Replay, Blocks, Waits,
-        remedies: [Manual("create a queue for the application's dead-letter topic instead")];
-    BelowCommitInterval: Replay, Blocks, Waits;
+    /// The queue lacks a retry topic, or takes one for its dead-letter topic.
+    RetryTopicMismatch: Replay, Blocks, Waits;
     ClusterNotReady: Replay, Blocks, Waits;
     NotFenceable: Replay, Blocks, Waits;
-    /// Not every message could be checked for a newer record.
-    NewerRecordsUnknown: Replay, Guards, Waits;
-    /// Not every message could be checked for a later copy.
-    RepublishedUnknown: Replay, Blocks, Waits;
-    /// The target would reject the original timestamps, or could delete the records unread.
-    TimestampsTooOld: Replay, Blocks, Waits,
-        remedies: [
-            Manual("increase that config"),
-            Set("use the current time", SpecField::Timestamp, "Now"),
-        ];
-
-    // Warnings that stop an automatic replay.
-
-    /// The user has allowed copies that can differ from their originals.
-    InexactCopyAllowed: Replay, Warns, Waits;
-    SameOriginal: Replay, Warns, Waits;
-    EditedBefore: Replay, Warns, Waits;
-    NewIds: Replay, Warns, Waits;
-    OriginalTimestamps: Replay, Warns, Waits;
-    ToleranceReordersKeys: Replay, Warns, Waits,
-        remedies: [Set("stop at the first return", SpecField::MaxReturned, "0")];
+    OriginalTimestamps: Replay, Blocks, Waits;
+    /// Not every message could be checked for a newer record or a later copy.
+    SearchIncomplete: Replay, Guards, Waits;
     /// The registry did not say whether the messages are encrypted. Its outage must not let a
     /// replay send what it would otherwise refuse.
     RegistryUnavailable: Replay, Guards, Waits;
 
-    // Warnings of what is unknown, or of what the engine waits out or detects.
+    // A warning that stops an automatic replay.
 
-    /// The dead-letter topic lacks a leader or in-sync replicas.
-    DeadLetterTopicUnavailable: Replay, Warns, Sends;
-    /// The group's consumers have a position on the target, but have not committed it.
-    PositionUncommitted: Replay, Warns, Sends;
-    /// A broker hides a config that fencing depends on.
-    FencingUnverified: Replay, Warns, Sends;
-    ClusterMayNotBeReady: Replay, Warns, Sends;
-    TimestampsImplausible: Replay, Warns, Sends;
-    StepTimeoutShort: Replay, Warns, Sends;
+    SameOriginal: Replay, Warns, Waits;
+
+    // Warnings of what Redrive cannot know.
+
     HiddenReaders: Replay, Warns, Sends;
     PositionsUnverified: Replay, Warns, Sends;
-    TopicsUnread: Replay, Warns, Sends;
     HeldBack: Replay, Warns, Sends;
     ReturnsUnrecognized: Replay, Warns, Sends;
-    SchemaUnchecked: Replay, Warns, Sends;
     SubjectMissing: Replay, Warns, Sends;
+    // A lag or a crashed consumer gives the same times, and those messages need their retry.
+    LocksExpired: Replay, Warns, Sends,
+        remedies: [Manual(ExpiredLocks::REMEDY)];
 
     // An automatic replay resends only what has returned, once, and to the partition that it came
     // from.
 
     AlreadyReplayed: Replay, Warns, Sends;
-    DuplicateEntries: Replay, Warns, Sends;
     PartitionsDiffer: Replay, Warns, Sends;
-    KeyHashDiffers: Replay, Warns, Sends;
-
-    // Warnings that are only advice.
-
-    PayloadExpiresSoon: Replay, Warns, Sends;
-    AllowedReaders: Replay, Warns, Sends;
-    ExactCopy: Replay, Warns, Sends;
-    // This applies to every replay of a Streams application, so the policy's author has
-    // accepted it.
-    RepeatsEffects: Replay, Warns, Sends;
-    // A lag or a crashed consumer gives the same times, and those messages need their retry.
-    LocksExpired: Replay, Warns, Sends,
-        remedies: [Manual(ExpiredLocks::REMEDY)];
 }
 
 impl ProblemKind {

@@ -33,11 +33,12 @@ fn stored_problem_keeps_its_fields_and_its_meaning() {
     }
 }
 
-/// These are all the names that 0.4.0 stored in a hold.
+/// These are the names that 0.4.0 stored in a hold. A hold for `OtherVersionSent` has the explanation
+/// of an unknown kind, which is the one that it always had.
 #[test]
 fn stored_holds_name_kinds_that_still_hold() {
     let names = "TargetMissing NoCoordinates InternalTopic PayloadUnavailable InexactCopy \
-        EditFailed EditMismatch OtherVersionSent TooLarge KeyRequired SourceRecreated \
+        EditFailed EditMismatch TooLarge KeyRequired SourceRecreated \
         PositionsDisputed PositionsSuspect UnknownSource NewerRecordSameKey Superseded \
         LedgerWasLost ReceivedSince PredatesQueue Reopened EditUnfinished HeadersLost \
         OriginalNotFound PositionsDiffer Tombstones AbortedOriginal";
@@ -57,6 +58,25 @@ fn automatic_replay_never_sends_what_blocks_a_user() {
                 "{kind:?}"
             );
         }
+    }
+}
+
+#[test]
+fn warning_is_harmless_unless_it_stands_for_a_known_risk() {
+    let rows = [
+        (HiddenReaders, true),
+        (ClusterNotReady, true),
+        (SearchIncomplete, false),
+        (SameOriginal, false),
+        (TooLarge, false),
+    ];
+    for (kind, expected) in rows {
+        let with = |blocking| Problem {
+            blocking,
+            ..Problem::of(kind, 1, "cause")
+        };
+        assert_eq!(with(false).is_harmless(), expected, "{kind:?}");
+        assert!(!with(true).is_harmless(), "{kind:?}");
     }
 }
 

@@ -97,7 +97,7 @@ impl Run {
                 .job
                 .ownerships
                 .has_run(self.job.queue.dead_letter_topic_id, &self.job.start.uid),
-            suspend,
+            suspend: suspend || (self.began_paused && self.phase.steps().is_none()),
             cancel,
             resume_on_interruption: self.job.resume_on_interruption,
             has_preview_token: self.job.has_preview_token,

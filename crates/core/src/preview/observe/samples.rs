@@ -48,7 +48,6 @@ pub fn observed(selected: &[(&str, Range<i64>)]) -> PreviewObservation {
         ledger: None,
         earlier: Default::default(),
         remainder_of: None,
-        unread_topics: Default::default(),
         history: History::default().into(),
         lineage: Default::default(),
         scan,

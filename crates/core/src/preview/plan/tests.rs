@@ -165,16 +165,13 @@ fn wrong_positions_warn_and_suspect_ones_block() {
 }
 
 #[test]
-fn hidden_verification_warns_and_disabled_blocks() {
+fn one_broker_without_verification_blocks() {
     let mut observed = samples::observed(&[("orders", 0..5)]);
-    for (second_broker, kind, is_blocking) in [
-        (Verification::On, ProblemKind::FencingUnverified, false),
-        (Verification::Off, ProblemKind::NotFenceable, true),
-    ] {
-        observed.verification = [(1, Verification::Hidden), (2, second_broker)].into();
-        let problems = planned(&json!({}), &observed).preview.problems;
-        let found = problems.iter().find(|problem| problem.is(kind));
-        assert_eq!(found.map(|problem| problem.blocking), Some(is_blocking));
+    for (second_broker, expected) in [(Verification::On, None), (Verification::Off, Some(true))] {
+        observed.verification = [(1, Verification::On), (2, second_broker)].into();
+        let planned = planned(&json!({}), &observed);
+        let found = problem(&planned, ProblemKind::NotFenceable);
+        assert_eq!(found.map(|problem| problem.blocking), expected);
     }
 }
 
@@ -437,7 +434,7 @@ fn incomplete_search_blocks_only_for_a_compacted_topic() {
     for (mut observed, expected) in [(plain, None), (compacted_with_consumer(), Some(true))] {
         observed.superseded.is_incomplete = true;
         let planned = planned(&json!({}), &observed);
-        let found = problem(&planned, ProblemKind::NewerRecordsUnknown);
+        let found = problem(&planned, ProblemKind::SearchIncomplete);
         assert_eq!(found.map(|problem| problem.blocking), expected);
     }
 }
@@ -461,7 +458,7 @@ fn compacted_with_consumer() -> PreviewObservation {
 
 #[test]
 fn only_evidence_blocks_messages_from_before_the_queue() {
-    use ProblemKind::{PredatesQueue, Republished};
+    use ProblemKind::{PredatesQueue, Republished, SearchIncomplete};
     const WEEK: i64 = 7 * 86_400_000;
     let findings = |copies, read, is_incomplete, is_automatic| {
         let mut observed = samples::observed(&[("orders", 0..10)]);
@@ -479,22 +476,19 @@ fn only_evidence_blocks_messages_from_before_the_queue() {
         let preview = planned_for(is_automatic, &json!({}), &observed).preview;
         let found = preview.problems.iter().filter_map(|problem| {
             let kind = ProblemKind::named(problem.name())?;
-            let is_about_age = matches!(kind, PredatesQueue | Republished);
+            let is_about_age = matches!(kind, PredatesQueue | Republished | SearchIncomplete);
             is_about_age.then_some((kind, problem.messages, problem.blocking))
         });
         Vec::from_iter(found)
     };
-    for is_incomplete in [false, true] {
-        assert_eq!(
-            findings(0, 0, is_incomplete, false),
-            [(PredatesQueue, 10, false)]
-        );
+    for (is_incomplete, warning) in [(false, PredatesQueue), (true, SearchIncomplete)] {
+        assert_eq!(findings(0, 0, is_incomplete, false), [(warning, 10, false)]);
         assert_eq!(
             findings(2, 5, is_incomplete, false),
             [
                 (PredatesQueue, 3, true),
                 (Republished, 2, true),
-                (PredatesQueue, 5, false)
+                (warning, 5, false)
             ]
         );
     }

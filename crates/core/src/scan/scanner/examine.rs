@@ -27,7 +27,6 @@ pub(super) struct SourceLimits {
     /// The topic of their main source.
     main_topic: String,
     partitions: u32,
-    retention: Option<Millis>,
     /// `None` if the scan is not for a replay, or if the target's configs are unknown.
     target: Option<TargetLimits>,
 }
@@ -35,13 +34,6 @@ pub(super) struct SourceLimits {
 impl SourceLimits {
     pub fn are_for(&self, topic: &str, main_topic: &str) -> bool {
         self.topic == topic && self.main_topic == main_topic
-    }
-
-    /// Whether an original record is in the last tenth of its retention time.
-    fn expires_soon(&self, timestamp: Millis, now: Millis) -> bool {
-        self.retention.is_some_and(|retention| {
-            timestamp >= 0 && now - timestamp >= retention - retention / 10
-        })
     }
 
     /// `None` if the source has one partition, which every hash fits.
@@ -66,7 +58,6 @@ impl Scanner<'_> {
             topic: topic.to_owned(),
             main_topic: main_topic.to_owned(),
             partitions: source.map_or(0, |source| source.log_ranges.len() as u32),
-            retention: source.and_then(TopicInfo::retention),
             target: target.and_then(TopicInfo::target_limits),
         }
     }
@@ -93,8 +84,6 @@ impl Scanner<'_> {
         let is_source_known = dead_letter.source.is_known();
         let mut findings = Findings {
             context_too_large: content.context_bytes > MAX_CONTEXT_BYTES,
-            implausible: is_implausible(dead_letter.timestamp, sources.now)
-                || is_too_early(dead_letter.timestamp),
             not_committed: self.is_uncommitted(message),
             inexact: message.has_only_inexact_copy() || (!is_source_known && !dead_letter.is_exact),
             misplaced: message.facts.is_misplaced && message.age != Age::Earlier,
@@ -106,7 +95,8 @@ impl Scanner<'_> {
                 .as_ref()
                 .is_some_and(|copy| copy.value.is_none());
         findings.predates_queue = message.replayed.is_none()
-            && !findings.implausible
+            && !is_implausible(dead_letter.timestamp, sources.now)
+            && !is_too_early(dead_letter.timestamp)
             && Some(dead_letter.timestamp) < self.classifier.scope.declared_at;
         findings.may_be_resent = findings.predates_queue
             && message.state == State::Pending
@@ -139,8 +129,6 @@ impl Scanner<'_> {
             findings.aborted = message.replayed.is_none()
                 && originals.uncommitted.get(source).is_some()
                 && sources.is_stable(source);
-            findings.implausible |= is_implausible(timestamp, sources.now);
-            findings.expires_soon = is_source_known && limits.expires_soon(timestamp, sources.now);
         }
         findings.schemas = record.schemas;
         if !resolution.replaced {

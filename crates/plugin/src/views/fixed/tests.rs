@@ -66,7 +66,8 @@ fn problem_is_ignored_left_out_or_an_obstacle() {
     let consent = json!([{"description": "allow it", "settings": [{"field": "allowOtherReaders", "values": ["a"]}]}]);
     let none = json!([]);
     // The expected results are whether it is started, previewed again, or passed over.
-    let cases: [(_, Option<&str>, _, &Value, _); 6] = [
+    let cases: [(_, Option<&str>, _, &Value, _); 7] = [
+        ("SearchIncomplete", None, false, &none, [false, false, true]),
         ("PredatesQueue", None, false, &none, [true, false, false]),
         ("AlreadyReplayed", None, false, &none, [true, false, false]),
         ("TooLarge", None, true, &exclusion, [false, true, false]),

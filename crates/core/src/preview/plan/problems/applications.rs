@@ -3,7 +3,6 @@
 use super::messages::{for_target, grant};
 use super::originals::needs_format;
 use super::rule::{Finding, RuleInput};
-use crate::api::text::pluralize;
 use crate::api::{CommitOrder, ProblemKind, Remedy, SpecField};
 use crate::format::is_internal_topic;
 
@@ -26,9 +25,20 @@ pub(super) fn not_committed(input: &RuleInput<'_>) -> Vec<Finding> {
 }
 
 pub(super) fn inexact_copy(input: &RuleInput<'_>) -> Vec<Finding> {
-    if input.request.spec.allow_inexact_copies || needs_format(input) {
+    if needs_format(input) {
         return Vec::new();
     }
+    let copies = &input.observed.scan.payloads.inexact;
+    if input.request.spec.allow_inexact_copies {
+        let found = Finding::if_any(ProblemKind::InexactCopy, copies, |count| {
+            format!(
+                "{count} <message|messages> would be sent from the application's own copy, which \
+                 can lack fields or differ from the original"
+            )
+        });
+        return Vec::from_iter(found.map(|found| found.only_warn_if(true)));
+    }
+
     let cause = match input.observed.lookups {
         None => {
             ", because of retention, a migration, or a position that is missing or never existed"
@@ -44,53 +54,18 @@ pub(super) fn inexact_copy(input: &RuleInput<'_>) -> Vec<Finding> {
     } else {
         "fields"
     };
-    let found = Finding::if_any(
-        ProblemKind::InexactCopy,
-        &input.observed.scan.payloads.inexact,
-        |count| {
-            format!(
-                "the <original|originals> of {count} dead <letter|letters> cannot be \
+    let found = Finding::if_any(ProblemKind::InexactCopy, copies, |count| {
+        format!(
+            "the <original|originals> of {count} dead <letter|letters> cannot be \
                  found{cause}. Only the application's own <copy is|copies are> left, which can \
                  lack {missing} or differ from the original. Inspect <it|them> first"
-            )
-        },
+        )
+    });
+    let allow = Remedy::set(
+        "send the <copy|copies> anyway",
+        [SpecField::AllowInexactCopies.to(true)],
     );
-    Vec::from_iter(found)
-}
-
-/// The warning for copies that would be sent. Unlike a broker's, most have their headers.
-pub(super) fn copies_sent(input: &RuleInput<'_>) -> Vec<Finding> {
-    let scan = &input.observed.scan;
-    let (kind, count, message) = match scan.payloads.inexact.count() {
-        _ if input.observed.application.is_none() => return Vec::new(),
-        0 if input.observed.format.loses_headers() => (
-            ProblemKind::ExactCopy,
-            scan.payloads.embedded_only + scan.without_source.count(),
-            "<message|messages> would be sent from the dead letter's copy of the key and value, \
-             which can lack the original's headers",
-        ),
-        0 => (
-            ProblemKind::ExactCopy,
-            scan.payloads.embedded_only,
-            "<message is|messages are> not at <its|their> source position and would be sent \
-             from the dead letter's exact copy",
-        ),
-        inexact if input.request.spec.allow_inexact_copies => (
-            ProblemKind::InexactCopyAllowed,
-            inexact,
-            "<message|messages> would be sent from the application's own copy, which can lack \
-             fields or differ from the original",
-        ),
-        _ => return Vec::new(),
-    };
-    if count == 0 {
-        return Vec::new();
-    }
-    vec![Finding::new(
-        kind,
-        count,
-        pluralize(count, &format!("{count} {message}")),
-    )]
+    Vec::from_iter(found.map(|found| found.with_remedy(allow).with_exclusion()))
 }
 
 /// A framework that cannot serialize the value may write the dead letter without one.
@@ -125,47 +100,6 @@ pub(super) fn internal_topic(input: &RuleInput<'_>) -> Vec<Finding> {
         }
     }
     problems
-}
-
-pub(super) fn repeats_effects(input: &RuleInput<'_>) -> Vec<Finding> {
-    if !is_streams(input) || !is_own_group(input) {
-        return Vec::new();
-    }
-    let message = "a replay runs the whole topology again, and repeats any output or aggregation \
-                   that the first attempt had already made. Behind a cached aggregation, a dead \
-                   letter may even hold a record that was processed"
-        .into();
-    vec![Finding::new(
-        ProblemKind::RepeatsEffects,
-        input.observed.scan.messages,
-        message,
-    )]
-}
-
-pub(super) fn below_commit_interval(input: &RuleInput<'_>) -> Vec<Finding> {
-    let Some(application) = &input.observed.application else {
-        return Vec::new();
-    };
-    if !is_own_group(input) {
-        return Vec::new();
-    }
-
-    let timeout = input.request.spec.canary.step_timeout_seconds;
-    let interval = application.rule.interval_seconds;
-    if timeout >= interval {
-        return Vec::new();
-    }
-    let message = format!(
-        "the application commits every {interval} s, so a step would time out after {timeout} s"
-    );
-    vec![
-        Finding::new(
-            ProblemKind::BelowCommitInterval,
-            input.observed.scan.messages,
-            message,
-        )
-        .with_remedy(wait_for(application.rule.step_timeout_seconds.into())),
-    ]
 }
 
 /// Without its retry topics, a message that is failing would count as settled.
@@ -211,7 +145,7 @@ pub(super) fn retry_topics(input: &RuleInput<'_>) -> Vec<Finding> {
         None => return Vec::new(),
     };
     vec![Finding::new(
-        ProblemKind::RetryTopicsUnknown,
+        ProblemKind::RetryTopicMismatch,
         messages,
         message,
     )]
@@ -228,18 +162,14 @@ pub(super) fn still_retried(input: &RuleInput<'_>) -> Vec<Finding> {
         "{} is a retry topic of group {group}, so its messages may have been processed since",
         input.observed.dead_letter_topic.name
     );
-    vec![Finding::new(
-        ProblemKind::StillRetried,
+    let found = Finding::new(
+        ProblemKind::RetryTopicMismatch,
         input.observed.scan.messages,
         cause,
-    )]
-}
-
-pub(super) fn wait_for(seconds: i64) -> Remedy {
-    Remedy::set(
-        format!("wait {seconds} s for each step"),
-        [SpecField::StepTimeout.to(seconds)],
-    )
+    );
+    vec![found.with_remedy(Remedy::manual(
+        "create a queue for the application's dead-letter topic instead",
+    ))]
 }
 
 fn is_own_group(input: &RuleInput<'_>) -> bool {

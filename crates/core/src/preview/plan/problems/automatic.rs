@@ -43,7 +43,7 @@ pub(super) fn evaluate(
     }
     for found in of_replay {
         problems.push(Problem {
-            blocking: found.kind.automatic_handling() != AutomaticHandling::Sends,
+            blocking: !found.problem.is_harmless(),
             ..found.problem
         });
     }

@@ -34,11 +34,10 @@ pub(super) fn edit_failed(input: &RuleInput<'_>) -> Vec<Finding> {
         };
         message += &format!(". {label}: {}", cause.replace("; ", ", "));
     }
-    vec![Finding::of_messages(
-        ProblemKind::EditFailed,
-        edit.failed.clone(),
-        message,
-    )]
+    vec![
+        Finding::of_messages(ProblemKind::EditFailed, edit.failed.clone(), message)
+            .with_exclusion(),
+    ]
 }
 
 /// jq reads a mistyped path as null, so copying it erases the field that it was meant to set.
@@ -55,7 +54,7 @@ pub(super) fn edit_erases(input: &RuleInput<'_>) -> Vec<Finding> {
     };
     if_any(edit.changed.count(), |_| {
         Finding::of_messages(
-            ProblemKind::EditErases,
+            ProblemKind::EditFailed,
             edit.changed.clone(),
             describe(typo),
         )
@@ -100,8 +99,12 @@ pub(super) fn edit_unused(input: &RuleInput<'_>) -> Vec<Finding> {
         .filter(|typo| typo.effect != TypoEffect::Erases)
         .take(MAX_TYPOS);
     let found = |cause, is_slip: bool| {
-        Finding::new(ProblemKind::EditUnused, input.observed.scan.messages, cause)
-            .only_warn_if(!is_slip)
+        Finding::new(
+            ProblemKind::EditSuspect,
+            input.observed.scan.messages,
+            cause,
+        )
+        .only_warn_if(!is_slip)
     };
     let of_rules = typos.map(|typo| found(describe(typo), typo.is_misspelled));
     let of_headers = (edit.header_doubts.iter()).map(|it| found(it.cause.clone(), it.is_slip));
@@ -117,23 +120,21 @@ pub(super) fn edit_unused(input: &RuleInput<'_>) -> Vec<Finding> {
         return Vec::new();
     }
     let message = "the edit changes none of the messages; check its paths and header names".into();
-    vec![Finding::new(ProblemKind::EditUnused, unchanged, message).only_warn_if(true)]
+    vec![doubt(unchanged, message)]
 }
 
 pub(super) fn schema_unchecked(input: &RuleInput<'_>) -> Vec<Finding> {
     let Some(edit) = &input.observed.scan.edit else {
         return Vec::new();
     };
-    edit.schema_warnings
-        .iter()
-        .map(|text| {
-            Finding::new(
-                ProblemKind::SchemaUnchecked,
-                edit.changed.count(),
-                text.clone(),
-            )
-        })
+    let causes = edit.schema_warnings.iter().cloned();
+    causes
+        .map(|cause| doubt(edit.changed.count(), cause))
         .collect()
+}
+
+fn doubt(messages: u64, cause: String) -> Finding {
+    Finding::new(ProblemKind::EditSuspect, messages, cause).only_warn_if(true)
 }
 
 /// A new ID defeats the consumer's check for duplicates, which matters if the `others` show that
@@ -149,11 +150,11 @@ pub(super) fn new_ids(input: &RuleInput<'_>, others: &[Finding]) -> Option<Findi
         ReceivedSince,
         Republished,
         PredatesQueue,
+        SearchIncomplete,
         Reopened,
         LedgerWasLost,
-        LedgerIsLost,
     ];
-    let risk = if has_any(&[OtherReaders, AllowedReaders, HiddenReaders]) {
+    let risk = if has_any(&[OtherReaders, HiddenReaders]) {
         "other readers of the topic would process the messages again"
     } else if earlier.repeated + earlier.unconfirmed > 0 || has_any(&doubts) {
         "a message that was processed already would be processed again"
@@ -164,7 +165,7 @@ pub(super) fn new_ids(input: &RuleInput<'_>, others: &[Finding]) -> Option<Findi
         "a new ID in {} defeats checks for duplicates, so {risk}",
         header.name
     );
-    Some(Finding::new(NewIds, input.observed.scan.messages, cause))
+    Some(doubt(input.observed.scan.messages, cause))
 }
 
 /// A rule such as one that adds a prefix corrupts a message that already has it.
@@ -220,14 +221,7 @@ pub(super) fn edit_unfinished(input: &RuleInput<'_>) -> Vec<Finding> {
 }
 
 fn sent_with_other_edit(count: u64, message: &str) -> Vec<Finding> {
-    if count == 0 {
-        return Vec::new();
-    }
-    vec![Finding::new(
-        ProblemKind::EditedBefore,
-        count,
-        pluralize(count, message),
-    )]
+    if_any(count, |count| doubt(count, pluralize(count, message)))
 }
 
 /// A remainder inherits no edit, so it would otherwise send the rest of an edited replay
@@ -285,17 +279,13 @@ pub(super) fn other_version_sent(input: &RuleInput<'_>) -> Vec<Finding> {
     if may_change_version(input) {
         return Vec::new();
     }
-    let found = Finding::if_any(
-        ProblemKind::OtherVersionSent,
-        &other_versions(input),
-        |count| {
-            format!(
-                "{count} <message was|messages were> sent before with a different edit or none. \
+    let found = Finding::if_any(ProblemKind::EditMismatch, &other_versions(input), |count| {
+        format!(
+            "{count} <message was|messages were> sent before with a different edit or none. \
                  State the same edit as then. To send another version, include replayed messages \
                  and give an edit. One that only sets a header sends the original value"
-            )
-        },
-    );
+        )
+    });
     Vec::from_iter(found)
 }
 

@@ -36,11 +36,16 @@ pub(super) fn dead_letters_would_be_lost(input: &RuleInput<'_>) -> Vec<Finding> 
     if commits_offsets || !needs_dead_letters {
         return Vec::new();
     }
-    let Some((cause, remedy, kind)) = loss_cause(input, group, is_own_group) else {
+    let Some((cause, remedy, is_outage)) = loss_cause(input, group, is_own_group) else {
         return Vec::new();
     };
     let message = format!("{cause}, so messages that fail again would be lost. {remedy}");
-    vec![Finding::new(kind, input.observed.scan.messages, message)]
+    let found = Finding::new(
+        ProblemKind::DeadLettersWouldBeLost,
+        input.observed.scan.messages,
+        message,
+    );
+    vec![found.only_warn_if(is_outage)]
 }
 
 /// Whether the settling group's application writes the dead letters, rather than the brokers.
@@ -100,12 +105,13 @@ fn missing_dead_letter_acls(
     )
 }
 
-/// Returns why dead letters would be lost, the remedy, and the kind of problem.
+/// Returns why dead letters would be lost, the remedy, and whether it is an outage, which a replay
+/// waits out.
 fn loss_cause<'c>(
     input: &RuleInput<'c>,
     group: &str,
     is_own_group: bool,
-) -> Option<(String, &'c str, ProblemKind)> {
+) -> Option<(String, &'c str, bool)> {
     const CHECK_QUEUE: &str = "Check the conditions of the ShareGroupDLQ";
     let info = input.observed.groups.get(group)?;
     let expected = &input.observed.dead_letter_topic.name;
@@ -120,22 +126,17 @@ fn loss_cause<'c>(
             Some((
                 format!("group {group} has no dead-letter topic"),
                 remedy,
-                ProblemKind::DeadLettersWouldBeLost,
+                false,
             ))
         }
         Some(configured) if is_own_group && configured != expected => Some((
             format!("group {group} sends its dead letters to {configured} instead of {expected}"),
             CHECK_QUEUE,
-            ProblemKind::DeadLettersWouldBeLost,
+            false,
         )),
         Some(_) => info.losses.first().map(|loss| {
-            let kind = match loss.cause {
-                LossCause::BelowMinInSync | LossCause::NoLeader => {
-                    ProblemKind::DeadLetterTopicUnavailable
-                }
-                _ => ProblemKind::DeadLettersWouldBeLost,
-            };
-            (loss.description.clone(), loss.remedy.as_str(), kind)
+            let is_outage = matches!(loss.cause, LossCause::BelowMinInSync | LossCause::NoLeader);
+            (loss.description.clone(), loss.remedy.as_str(), is_outage)
         }),
     }
 }
@@ -211,12 +212,10 @@ pub(super) fn group_not_initialized(input: &RuleInput<'_>) -> Vec<Finding> {
             safe_offset_reset(input, info, &missing)
         )
     };
-    let kind = if is_consuming {
-        ProblemKind::PositionUncommitted
-    } else {
-        ProblemKind::GroupNotInitialized
-    };
-    vec![Finding::new(kind, messages, message)]
+    vec![
+        Finding::new(ProblemKind::GroupNotInitialized, messages, message)
+            .only_warn_if(is_consuming),
+    ]
 }
 
 /// Returns the age of the oldest record that would be sent, which is zero unless the replay keeps

@@ -15,7 +15,7 @@ enum HeaderNeed {
 
 pub(super) fn headers_lost(input: &RuleInput<'_>) -> Vec<Finding> {
     let mut by_need = copies_by_need(input);
-    // An application's copies have a warning of their own.
+    // Many formats never copy headers, so their absence alone must not hold every message.
     if input.observed.application.is_some() {
         by_need.remove(&HeaderNeed::None);
     }

@@ -5,7 +5,6 @@ use crate::api::{ProblemKind, QueueKind, Remedy, Selection, SpecField, addresses
 use crate::kafka::offset_set::PartitionSets;
 use crate::preview::left_out::first_ranges;
 use crate::preview::observe::Adoption;
-use crate::queue::related::describe_unread;
 use crate::scan::newer_records::MAX_MESSAGES;
 use crate::time::to_second;
 
@@ -109,7 +108,7 @@ fn older_than_queue(input: &RuleInput<'_>, adoption: &Adoption) -> Option<Findin
 }
 
 fn not_searched(dead_letters: &PartitionSets) -> Option<Finding> {
-    let found = Finding::if_any(ProblemKind::PredatesQueue, dead_letters, |count| {
+    let found = Finding::if_any(ProblemKind::SearchIncomplete, dead_letters, |count| {
         format!(
             "{count} message<|s> <is|are> older than the queue, and may have been resent already. \
              The search for copies in the source could not finish"
@@ -190,7 +189,7 @@ pub(super) fn republished(input: &RuleInput<'_>) -> Vec<Finding> {
              source topic, and at most {MAX_MESSAGES} matching messages. Grant that, or narrow \
              the selection by source partition or time"
         );
-        return vec![Finding::new(ProblemKind::RepublishedUnknown, 0, message)];
+        return vec![Finding::new(ProblemKind::SearchIncomplete, 0, message)];
     }
     let left_out = &republished.dead_letters;
     let found = Finding::if_any(ProblemKind::Republished, left_out, |count| {
@@ -224,13 +223,4 @@ pub(super) fn dismiss_command(input: &RuleInput<'_>, filter: &str) -> String {
         "kubectl redrive dismiss {kind}/{} {filter} -n {}",
         queue.name, input.request.namespace
     )
-}
-
-pub(super) fn topics_unread(input: &RuleInput<'_>) -> Vec<Finding> {
-    let found = input
-        .observed
-        .unread_topics
-        .first()
-        .map(|topic| Finding::new(ProblemKind::TopicsUnread, 0, describe_unread(topic)));
-    Vec::from_iter(found)
 }

@@ -179,12 +179,13 @@ pub(super) fn too_large(input: &RuleInput<'_>) -> Vec<Finding> {
             )
         },
     );
-    Vec::from_iter(found)
+    let raise = Remedy::manual("increase that limit");
+    Vec::from_iter(found.map(|found| found.with_remedy(raise).with_exclusion()))
 }
 
 pub(super) fn oversized_error_headers(input: &RuleInput<'_>) -> Vec<Finding> {
     let found = Finding::if_any(
-        ProblemKind::ErrorHeadersTooLarge,
+        ProblemKind::TooLarge,
         &input.observed.scan.records.context_too_large,
         |count| {
             format!(
@@ -193,7 +194,8 @@ pub(super) fn oversized_error_headers(input: &RuleInput<'_>) -> Vec<Finding> {
             )
         },
     );
-    Vec::from_iter(found)
+    let drop = Remedy::set("drop those headers", [SpecField::ErrorHeaders.to("Drop")]);
+    Vec::from_iter(found.map(|found| found.with_exclusion().with_remedy(drop)))
 }
 
 pub(super) fn key_required(input: &RuleInput<'_>) -> Vec<Finding> {
@@ -236,7 +238,7 @@ pub(super) fn source_recreated(input: &RuleInput<'_>) -> Vec<Finding> {
 
 fn maybe_recreated(topic: &str, suspects: &SuspectedReplacements) -> Option<Finding> {
     let found = Finding::if_any(
-        ProblemKind::SourceMayBeRecreated,
+        ProblemKind::PositionsSuspect,
         &suspects.dead_letters,
         |count| {
             format!(
@@ -325,13 +327,14 @@ pub(super) fn unknown_source(input: &RuleInput<'_>) -> Vec<Finding> {
 
     let partitions = partitions.join(", ");
     if are_sources_declared {
-        let found = Finding::if_any(ProblemKind::UndeclaredSource, &dead_letters, |count| {
+        let found = Finding::if_any(ProblemKind::UnknownSource, &dead_letters, |count| {
             format!(
                 "{count} dead <letter points|letters point> to {partitions}, outside \
                  spec.sourceTopics of the ConsumerGroupDLQ"
             )
         });
-        return Vec::from_iter(found);
+        let declare = Remedy::manual("add the topic there if the application reads it");
+        return Vec::from_iter(found.map(|found| found.with_remedy(declare).with_exclusion()));
     }
     let found = Finding::if_any(ProblemKind::UnknownSource, &dead_letters, |count| {
         format!(
@@ -349,7 +352,8 @@ pub(super) fn unknown_source(input: &RuleInput<'_>) -> Vec<Finding> {
     if target_topic(input.request.spec).is_none() {
         elsewhere.push(SpecField::TargetTopic.to_choose());
     }
-    vec![found.with_remedy(Remedy::set(
+    let found = found.with_remedy(Remedy::manual("start its consumers, or grant Describe"));
+    vec![found.with_exclusion().with_remedy(Remedy::set(
         "confirm the source and send <it|them> to another topic",
         elsewhere,
     ))]

@@ -106,7 +106,7 @@ pub(super) fn unknown(input: &RuleInput<'_>) -> Vec<Finding> {
          positions, Read on the topics, and at most {MAX_MESSAGES} matching messages. Grant that, \
          or narrow the selection by source partition or time"
     );
-    vec![Finding::new(ProblemKind::NewerRecordsUnknown, 0, cause)]
+    vec![Finding::new(ProblemKind::SearchIncomplete, 0, cause)]
 }
 
 /// The row lacks these, because a mere update is no reason to dismiss a message.

@@ -81,12 +81,15 @@ pub(super) fn needs_format(input: &RuleInput<'_>) -> bool {
 fn format_pending(input: &RuleInput<'_>) -> Option<Finding> {
     let mut dead_letters = input.observed.scan.without_source.clone();
     dead_letters.add(&input.observed.scan.payloads.inexact);
-    Finding::if_any(ProblemKind::FormatPending, &dead_letters, |count| {
+    let found = Finding::if_any(ProblemKind::NoCoordinates, &dead_letters, |count| {
         format!(
             "the queue was created before its first dead letter, so it does not know the format \
              of {count} message<|s>"
         )
-    })
+    })?;
+    Some(found.with_remedy(Remedy::manual(
+        "run kubectl redrive create again with this group and its --dead-letter-topic",
+    )))
 }
 
 fn enable_search(input: &RuleInput<'_>) -> Remedy {

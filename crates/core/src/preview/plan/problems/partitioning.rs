@@ -1,9 +1,8 @@
-//! Warnings about messages that would be separated from, or reordered with, other records of their
-//! key.
+//! Warnings about messages that would be separated from other records of their key.
 
 use super::rule::{Finding, RuleInput, if_any};
 use crate::api::text::pluralize;
-use crate::api::{Partitioning, PreviewTarget, ProblemKind, Remedy, SpecField};
+use crate::api::{Partitioning, ProblemKind, Remedy, SpecField};
 use crate::kafka::partitioner::KeyHash;
 use crate::preview::plan::input::key_hash;
 use crate::queue::routing::Routing;
@@ -21,42 +20,6 @@ fn key_hash_setting(hash: KeyHash) -> crate::api::Setting {
 
 pub(super) fn keys_change_partition(input: &RuleInput<'_>) -> Vec<Finding> {
     Placement::new(input).problems()
-}
-
-/// A tolerated message is sent again after the later messages of its key, and compaction keeps
-/// whichever comes last. An automatic replay holds such a message instead.
-pub(super) fn tolerance_reorders_keys(input: &RuleInput<'_>) -> Vec<Finding> {
-    if input.request.spec.canary.max_returned.is_zero()
-        || input.settling_group.is_none()
-        || input.request.is_automatic
-    {
-        return Vec::new();
-    }
-    let is_compacted = |target: &&PreviewTarget| {
-        input
-            .observed
-            .topics
-            .get(&target.topic)
-            .is_some_and(|info| info.is_compacted())
-    };
-    let to_problem = |target: &PreviewTarget| {
-        let message = format!(
-            "{} is compacted, and the tolerance lets the replay continue past a returned message. \
-             Replaying that message later would overwrite any newer value of its key",
-            target.topic
-        );
-        Finding::new(
-            ProblemKind::ToleranceReordersKeys,
-            target.messages.unsigned_abs(),
-            message,
-        )
-    };
-    input
-        .targets
-        .iter()
-        .filter(is_compacted)
-        .map(to_problem)
-        .collect()
 }
 
 /// The selected messages of one source partition, and the topic that they are sent to.
@@ -240,13 +203,13 @@ impl<'a> Placement<'a> {
                      added, so {chosen:?} may send a message to a different partition than other \
                      records with its key"
                 );
-                return Finding::new(ProblemKind::KeyHashDiffers, count, message);
+                return Finding::new(ProblemKind::PartitionsDiffer, count, message);
             };
             let cause = format!(
                 "the source topic is partitioned with the hash {hash:?}, but this replay uses \
                  {chosen:?}"
             );
-            Finding::new(ProblemKind::KeyHashDiffers, count, cause)
+            Finding::new(ProblemKind::PartitionsDiffer, count, cause)
                 .with_remedy(Remedy::set(KEEP_KEYS_TOGETHER, [key_hash_setting(hash)]))
         })
     }
@@ -282,27 +245,17 @@ mod tests {
         }
     }
 
-    fn found(placement: &Placement<'_>) -> Vec<(ProblemKind, i64)> {
-        placement
-            .problems()
-            .iter()
-            .map(|found| (found.kind, found.problem.messages))
-            .collect()
+    fn found(placement: &Placement<'_>) -> Vec<i64> {
+        let problems = placement.problems().into_iter();
+        problems.map(|found| found.problem.messages).collect()
     }
 
     #[test]
     fn warnings_depend_on_the_partition_counts() {
-        use ProblemKind::{KeyHashDiffers, PartitionsDiffer};
-        assert_eq!(found(&placement(6, 6)), []);
-        assert_eq!(found(&placement(6, 12)), [(PartitionsDiffer, 30)]);
-        assert_eq!(
-            found(&placement(6, 4)),
-            [(PartitionsDiffer, 10), (PartitionsDiffer, 20)]
-        );
-        assert_eq!(
-            found(&placement(6, 3)),
-            [(PartitionsDiffer, 15), (KeyHashDiffers, 25)]
-        );
+        assert_eq!(found(&placement(6, 6)), [0; 0]);
+        assert_eq!(found(&placement(6, 12)), [30]);
+        assert_eq!(found(&placement(6, 4)), [10, 20]);
+        assert_eq!(found(&placement(6, 3)), [15, 25]);
     }
 
     #[test]
@@ -330,13 +283,13 @@ mod tests {
             by_key: true,
             ..placement(6, 12)
         };
-        assert_eq!(found(&by_key), [(ProblemKind::KeyHashDiffers, 25)]);
+        assert_eq!(found(&by_key), [25]);
         assert_eq!(
             found(&Placement {
                 chosen_hash: KeyHash::Crc32,
                 ..by_key
             }),
-            []
+            [0; 0]
         );
     }
 
@@ -347,6 +300,6 @@ mod tests {
             .flows
             .iter_mut()
             .for_each(|flow| flow.has_keys = false);
-        assert_eq!(found(&keyless), []);
+        assert_eq!(found(&keyless), [0; 0]);
     }
 }

@@ -29,7 +29,7 @@ pub(super) fn positions_suspect(input: &RuleInput<'_>) -> Vec<Finding> {
                  same partition and period are wrong, as with a wrong mapping or after a migration"
             )
         });
-        problems.extend(found);
+        problems.extend(found.map(Finding::with_exclusion));
     }
     problems
 }

@@ -51,7 +51,7 @@ fn allowed_by_wildcard(input: &RuleInput<'_>) -> Option<Finding> {
         "other groups also receive the messages, as allowed: {}",
         list(input, &groups)
     );
-    Some(Finding::new(ProblemKind::AllowedReaders, messages, cause))
+    Some(Finding::new(ProblemKind::OtherReaders, messages, cause).only_warn_if(true))
 }
 
 /// Returns the matching groups besides the intended one, if there are any, and how many messages

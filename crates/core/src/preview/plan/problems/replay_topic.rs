@@ -10,8 +10,13 @@ use serde_json::json;
 pub(super) fn unusable(input: &RuleInput<'_>) -> Vec<Finding> {
     let mut problems = Vec::new();
     for target in input.targets {
-        if let Some((kind, cause)) = obstacle(input, target) {
-            problems.push(for_target(input, kind, target, cause));
+        if let Some(cause) = obstacle(input, target) {
+            problems.push(for_target(
+                input,
+                ProblemKind::ReplayTopicUnusable,
+                target,
+                cause,
+            ));
         }
     }
     problems
@@ -22,7 +27,7 @@ pub(super) fn is_unusable(input: &RuleInput<'_>, target: &PreviewTarget) -> bool
     obstacle(input, target).is_some()
 }
 
-fn obstacle(input: &RuleInput<'_>, target: &PreviewTarget) -> Option<(ProblemKind, String)> {
+fn obstacle(input: &RuleInput<'_>, target: &PreviewTarget) -> Option<String> {
     let replay_topic = input.request.routing.replay_topic()?;
     let (name, group) = (&target.topic, input.settling_group?);
     let traits = input.observed.topics.get(name).map(|topic| TopicTraits {
@@ -34,7 +39,7 @@ fn obstacle(input: &RuleInput<'_>, target: &PreviewTarget) -> Option<(ProblemKin
         .reserved
         .rejection(name, traits.unwrap_or_default())
     {
-        return Some((ProblemKind::ReplayTopicInvalid, cause));
+        return Some(cause);
     }
     if is_describe_denied(input, name) {
         return None;
@@ -47,7 +52,7 @@ fn obstacle(input: &RuleInput<'_>, target: &PreviewTarget) -> Option<(ProblemKin
              spec.replayTopic.create"
         };
         let cause = format!("the replay topic {name} does not exist. {remedy}");
-        return Some((ProblemKind::ReplayTopicMissing, cause));
+        return Some(cause);
     }
     // Offsets alone may be left from a version of the application that read the topic. They
     // count only if the members are hidden.
@@ -61,7 +66,7 @@ fn obstacle(input: &RuleInput<'_>, target: &PreviewTarget) -> Option<(ProblemKin
         "no member of group {group} reads the replay topic {name}. Subscribe its consumers to it \
          as well as to the source, and start them"
     );
-    (!is_read).then_some((ProblemKind::ReplayTopicUnread, cause))
+    (!is_read).then_some(cause)
 }
 
 /// Returns the remedy for other readers of the source topics, unless the queue has a replay topic

@@ -98,7 +98,8 @@ impl Finding {
         }
     }
 
-    /// Keeps the finding from blocking a user's replay. An automatic one still goes by its kind.
+    /// Keeps the finding from blocking a user's replay. An automatic one still leaves out its
+    /// messages.
     pub fn only_warn_if(mut self, is_harmless: bool) -> Self {
         self.problem.blocking &= !is_harmless;
         self

@@ -57,12 +57,13 @@ pub fn ledger_unwritable_message(ledger: &Ledger) -> String {
 
 pub(super) fn cluster_not_ready(input: &RuleInput<'_>) -> Vec<Finding> {
     let to_problem = |topic: &UncreatableTopic| {
-        let kind = if topic.is_certain {
-            ProblemKind::ClusterNotReady
-        } else {
-            ProblemKind::ClusterMayNotBeReady
-        };
-        Finding::new(kind, input.observed.scan.messages, topic.message.clone())
+        let messages = input.observed.scan.messages;
+        Finding::new(
+            ProblemKind::ClusterNotReady,
+            messages,
+            topic.message.clone(),
+        )
+        .only_warn_if(!topic.is_certain)
     };
     input
         .observed
@@ -101,17 +102,5 @@ pub(super) fn not_fenceable(input: &RuleInput<'_>) -> Vec<Finding> {
              write from a stopped operator could corrupt the ledger; set it to true"
         ))];
     }
-    let Some(hidden) = brokers(Verification::Hidden) else {
-        return Vec::new();
-    };
-    let message = format!(
-        "broker {hidden} does not reveal transaction.partition.verification.enable, which is on \
-         by default; if it was turned off, a delayed write from a stopped operator could \
-         corrupt the ledger"
-    );
-    vec![Finding::new(
-        ProblemKind::FencingUnverified,
-        input.observed.scan.messages,
-        message,
-    )]
+    Vec::new()
 }

@@ -1,11 +1,9 @@
 //! Problems that a user may accept: warnings, and a few that block unless they are allowed.
 
-use super::applications::wait_for;
 use super::groups::age_when_sent;
 use super::rule::{Finding, RuleInput, if_any};
 use crate::api::text::pluralize;
-use crate::api::{Canary, ProblemKind, Target};
-use crate::engine::canary::Policy;
+use crate::api::{PreviewTarget, ProblemKind, Remedy, SpecField, Target};
 use crate::kafka::offset_set::PartitionSets;
 use crate::queue::topics::{TIMESTAMP_TYPE, TopicInfo};
 
@@ -63,7 +61,7 @@ pub(super) fn received_since(input: &RuleInput<'_>) -> Vec<Finding> {
 pub(super) fn ledger_was_lost(input: &RuleInput<'_>) -> Vec<Finding> {
     if input.observed.is_ledger_lost {
         let found = Finding::if_any(
-            ProblemKind::LedgerIsLost,
+            ProblemKind::LedgerWasLost,
             &input.observed.scan.selected,
             |count| {
                 format!(
@@ -73,7 +71,7 @@ pub(super) fn ledger_was_lost(input: &RuleInput<'_>) -> Vec<Finding> {
                 )
             },
         );
-        return Vec::from_iter(found);
+        return Vec::from_iter(found.map(|found| found.only_warn_if(true)));
     }
     let Some(loss) = &input.observed.history.loss else {
         return Vec::new();
@@ -91,73 +89,9 @@ pub(super) fn ledger_was_lost(input: &RuleInput<'_>) -> Vec<Finding> {
         )
     });
     let is_harmless = input.is_scratch_copy() || input.accepts_duplicates();
+    let check = Remedy::manual("check the application, and dismiss what it has processed");
+    let found = found.map(|found| found.with_remedy(check).with_exclusion());
     Vec::from_iter(found.map(|found| found.only_warn_if(is_harmless)))
-}
-
-pub(super) fn payload_expires_soon(input: &RuleInput<'_>) -> Vec<Finding> {
-    if_any(input.observed.scan.records.expires_soon, |count| {
-        let message = format!(
-            "{count} <message is|messages are> in the last tenth of <its|their> source topic's \
-             retention; replay <it|them> soon, or increase the topic's retention.ms"
-        );
-        Finding::new(
-            ProblemKind::PayloadExpiresSoon,
-            count,
-            pluralize(count, &message),
-        )
-    })
-}
-
-pub(super) fn duplicate_entries(input: &RuleInput<'_>) -> Vec<Finding> {
-    let scan = &input.observed.scan;
-    if_any(scan.dead_letters - scan.messages, |count| {
-        let message = format!(
-            "{count} dead <letter is a duplicate|letters are duplicates>; each message is sent \
-             only once"
-        );
-        Finding::new(
-            ProblemKind::DuplicateEntries,
-            count,
-            pluralize(count, &message),
-        )
-    })
-}
-
-/// Warns only if the user has shortened the timeout and some messages hit the delivery limit, which
-/// suggests that consumers crashed or hung.
-pub(super) fn step_timeout_short(input: &RuleInput<'_>) -> Vec<Finding> {
-    let Policy {
-        step_timeout,
-        redelivery_time,
-        ..
-    } = input.policy;
-    let commits_offsets = input
-        .settling_group
-        .and_then(|group| input.observed.groups.get(group))
-        .is_some_and(|group| group.commits_offsets());
-    let is_shortened =
-        input.request.spec.canary.step_timeout_seconds < Canary::default().step_timeout_seconds;
-    let hit_delivery_limit = input.observed.scan.records.at_delivery_limit > 0;
-    let is_too_short = is_shortened && step_timeout < redelivery_time;
-    if !is_too_short || !hit_delivery_limit || commits_offsets || input.settling_group.is_none() {
-        return Vec::new();
-    }
-    let message = format!(
-        "if a consumer crashes, its message takes {} s (delivery limit x lock duration) to be \
-         dead-lettered again, which is longer than the step timeout of {} s",
-        redelivery_time / 1000,
-        step_timeout / 1000
-    );
-    let remedy =
-        wait_for(redelivery_time / 1000 + i64::from(Canary::default().step_timeout_seconds));
-    vec![
-        Finding::new(
-            ProblemKind::StepTimeoutShort,
-            input.observed.scan.messages,
-            message,
-        )
-        .with_remedy(remedy),
-    ]
 }
 
 pub(super) fn locks_expired(input: &RuleInput<'_>) -> Vec<Finding> {
@@ -186,11 +120,8 @@ pub(super) fn original_timestamps(input: &RuleInput<'_>) -> Vec<Finding> {
     let age_millis = age_when_sent(input).as_millis() as i64;
     let mut problems = Vec::new();
     for target in input.targets {
-        if let Some(info) = input.observed.topics.get(&target.topic)
-            && let Some((kind, message)) = old_records_problem(&target.topic, info, age_millis)
-        {
-            problems.push(Finding::new(kind, target.messages.unsigned_abs(), message));
-        }
+        let info = input.observed.topics.get(&target.topic);
+        problems.extend(info.and_then(|info| old_records_problem(target, info, age_millis)));
     }
     problems.extend(if_any(
         input.observed.scan.payloads.embedded_only,
@@ -204,6 +135,7 @@ pub(super) fn original_timestamps(input: &RuleInput<'_>) -> Vec<Finding> {
                 count,
                 pluralize(count, &message),
             )
+            .only_warn_if(true)
         },
     ));
     problems
@@ -211,56 +143,53 @@ pub(super) fn original_timestamps(input: &RuleInput<'_>) -> Vec<Finding> {
 
 /// Describes what the topic does with records of the given age.
 fn old_records_problem(
-    topic: &str,
+    target: &PreviewTarget,
     info: &TopicInfo,
     age_millis: i64,
-) -> Option<(ProblemKind, String)> {
+) -> Option<Finding> {
     const MAX_AGE_CONFIG: &str = "message.timestamp.before.max.ms";
     const CENTURY_MILLIS: i64 = 100 * 365 * 86_400_000;
+    let topic = &target.topic;
+    let found = |cause| {
+        Finding::new(
+            ProblemKind::OriginalTimestamps,
+            target.messages.unsigned_abs(),
+            cause,
+        )
+    };
+    let too_old = |cause| {
+        let now = Remedy::set("use the current time", [SpecField::Timestamp.to("Now")]);
+        found(cause)
+            .with_remedy(Remedy::manual("increase that config"))
+            .with_remedy(now)
+    };
     if info.value(TIMESTAMP_TYPE) == Some("LogAppendTime") {
-        let message = format!(
+        let cause = format!(
             "{topic} gives every record the current time (message.timestamp.type: LogAppendTime)"
         );
-        return Some((ProblemKind::OriginalTimestamps, message));
+        return Some(found(cause).only_warn_if(true));
     }
     if info
         .number(MAX_AGE_CONFIG)
         .is_some_and(|max_age| age_millis > max_age)
     {
-        return Some((
-            ProblemKind::TimestampsTooOld,
-            format!("{topic} rejects records as old as these ({MAX_AGE_CONFIG})"),
-        ));
+        return Some(too_old(format!(
+            "{topic} rejects records as old as these ({MAX_AGE_CONFIG})"
+        )));
     }
     let retention = info.retention().filter(|millis| *millis < CENTURY_MILLIS)?;
     let time_left = jiff::SignedDuration::from_mins((retention - age_millis) / 60_000);
     if time_left.is_positive() {
-        let message = format!(
+        let cause = format!(
             "retention is based on the original timestamps, so {topic} may delete the oldest \
              record in {time_left:#}"
         );
-        return Some((ProblemKind::OriginalTimestamps, message));
+        return Some(found(cause).only_warn_if(true));
     }
-    let message = format!(
+    Some(too_old(format!(
         "{topic} could delete records before they are read, because they are older than its \
          retention.ms"
-    );
-    Some((ProblemKind::TimestampsTooOld, message))
-}
-
-pub(super) fn timestamps_implausible(input: &RuleInput<'_>) -> Vec<Finding> {
-    if_any(input.observed.scan.records.implausible, |count| {
-        let message = format!(
-            "{count} <message or its dead letter has|messages or their dead letters have> \
-             implausible timestamps (in the future, or decades ago), so a recreated source topic \
-             could go undetected; ignore this if the topic was not recreated"
-        );
-        Finding::new(
-            ProblemKind::TimestampsImplausible,
-            count,
-            pluralize(count, &message),
-        )
-    })
+    )))
 }
 
 pub(super) fn aborted_original(input: &RuleInput<'_>) -> Vec<Finding> {
