@@ -108,8 +108,8 @@ spec:
                   - Tombstones
                   - AbortedOriginal
                   - PathUnknown
-                  - EditUnused
-                  - NewerRecordsUnknown
+                  - EditSuspect
+                  - SearchIncomplete
                   - RegistryUnavailable
                   maxLength: 64
                   type: string

@@ -2,7 +2,7 @@
 
 use super::incident::fast_queue;
 use super::verifying::service::{Deployment, HeaderStyle, OrderService};
-use super::{assert_blockers, problem};
+use super::assert_blockers;
 use crate::kafka::helpers::{TIMEOUT, producer};
 use crate::plugin::user::User;
 use crate::support::{GroupScenario, until};

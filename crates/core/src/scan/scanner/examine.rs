@@ -17,7 +17,6 @@ use crate::scan::added_partitions::HashedKey;
 use crate::scan::classifier::Originals;
 use crate::scan::record_summary::{RecordSummary, SummaryOptions};
 use crate::scan::result::Findings;
-use crate::time::Millis;
 
 /// What the messages of one source topic are checked against. Parsing topic configs for each
 /// message would be slow.
