@@ -1,8 +1,8 @@
 //! A stranger's topic with a similar name can at most cause a warning.
 
+use super::assert_blockers;
 use super::incident::fast_queue;
 use super::verifying::service::{Deployment, HeaderStyle, OrderService};
-use super::assert_blockers;
 use crate::kafka::helpers::{TIMEOUT, producer};
 use crate::plugin::user::User;
 use crate::support::{GroupScenario, until};

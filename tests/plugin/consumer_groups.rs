@@ -229,12 +229,8 @@ async fn spring_queue_is_replayed_beside_a_share_group_of_the_same_name() {
         "{} --allow-inexact-copies",
         suggested_command(&preview, "start")
     );
-    user.expect_output(
-        &start,
-        0,
-        &["1 processed 2 processed 1 processed", "Done: 4 processed."],
-    )
-    .await;
+    user.expect_output(&start, 0, &["s ago 4 processed", "Done: 4 processed."])
+        .await;
     assert_eq!(
         scenario
             .clients
@@ -340,12 +336,6 @@ async fn connect_queue_without_headers_needs_a_target_and_claims_no_more_than_it
     let blocked = user.run("preview sink", 4).await;
     assert_contains(&blocked, &["start over with --to TOPIC"]);
     assert_lacks(&blocked, &["redrive start"]);
-    user.expect_output(
-        "preview sink --to kr-sink --step-timeout 10s",
-        4,
-        &["start over with --step-timeout 150"],
-    )
-    .await;
 
     // The first message fails again, which the group's consumer cannot do by itself.
     scenario

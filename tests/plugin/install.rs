@@ -75,12 +75,13 @@ async fn usage_errors_name_the_cause_and_exit_with_1() {
     }
 }
 
-/// Makes the installation look like an older version, whose CRD lacks one filter and the rule that
-/// names it.
+/// Makes the installation look like an older version, whose CRD lacks one filter and the rules that
+/// name it.
 const DOWNGRADE: &str = r#"
 kubectl wait crd --all --for condition=Established
 kubectl patch crd dlqreplays.redrive.dev --type json -p '[
   {"op": "remove", "path": "/spec/versions/0/schema/openAPIV3Schema/x-kubernetes-validations"},
+  {"op": "remove", "path": "/spec/versions/0/schema/openAPIV3Schema/properties/spec/properties/selection/x-kubernetes-validations"},
   {"op": "remove", "path": "/spec/versions/0/schema/openAPIV3Schema/properties/spec/properties/selection/properties/contains"}]'
 kubectl create namespace shop
 kubectl create deployment redrive --image redrive:0.0.9

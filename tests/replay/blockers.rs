@@ -231,7 +231,7 @@ async fn missing_write_acl_blocks_replay() {
     );
 }
 
-/// Starts a replay of 30 messages, of which the 16th is large. Returns with the first step sent and
+/// Starts a replay of 30 messages, of which the 16th is large. Returns with the first message sent and
 /// no consumer running.
 async fn with_a_large_message(name: &str) -> Scenario {
     let scenario = Scenario::start_with_topic(Kafka::shared().await, name, 1).await;
@@ -258,7 +258,11 @@ async fn rejected_record_does_not_count_as_sent() {
         .create_topic(name, 1, json!({}))
         .await;
     let scenario = with_a_large_message(name).await;
-    let limit = |bytes: &str| json!({"resource": "TOPIC", "name": name, "set": {"max.message.bytes": bytes}});
+    // Compression would make the message fit.
+    let limit = |bytes: &str| {
+        let set = json!({"max.message.bytes": bytes, "compression.type": "uncompressed"});
+        json!({"resource": "TOPIC", "name": name, "set": set})
+    };
     scenario
         .clients
         .request("alterConfigs", limit("10000"))
@@ -267,7 +271,7 @@ async fn rejected_record_does_not_count_as_sent() {
     let (reason, status) = scenario.until_finished("try").await;
     assert_eq!(
         (reason.as_str(), send_counts(&status)),
-        ("Failed", (10, 0, 20)),
+        ("Failed", (15, 0, 15)),
         "{}",
         message(&status)
     );
@@ -290,6 +294,6 @@ async fn rejected_record_does_not_count_as_sent() {
         .await;
     let (reason, again) = scenario.until_finished("again").await;
     assert_eq!(reason, "AllSettled", "{}", message(&again));
-    assert_eq!(sent_count(&again), 20);
+    assert_eq!(sent_count(&again), 15);
     scenario.assert_status_matches_kafka("again", &again).await;
 }

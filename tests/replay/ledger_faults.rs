@@ -53,7 +53,10 @@ async fn tombstone_stops_only_its_own_queue() {
     scenario.until_open(other, 2).await;
 
     scenario
-        .create_replay("blocked", replay_spec(json!({"strategy": "AllAtOnce"})))
+        .create_replay(
+            "blocked",
+            replay_spec(json!({"strategy": "AllAtOnce", "allow": ["LedgerWasLost"]})),
+        )
         .await;
     let blocked = until_reason(&scenario, "blocked", "DLQNotReady").await;
     assert!(

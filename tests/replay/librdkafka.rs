@@ -38,7 +38,7 @@ async fn set_up(name: &str, dlq: Value) -> (Scenario, LibrdkafkaConsumer) {
 /// Starts the preview named `try`, and asserts that each message is processed once.
 async fn assert_replay_settles(scenario: &Scenario, consumer: &LibrdkafkaConsumer) {
     let mut expected = consumer.processed();
-    scenario.patch_replay("try", replay_spec(json!({}))).await;
+    scenario.start_replay("try", replay_spec(json!({}))).await;
     let (reason, status) = scenario.until_finished("try").await;
     assert_eq!(reason, "AllSettled", "{}", message(&status));
 

@@ -263,10 +263,9 @@ async fn reports_target_problems_and_duplicate_dead_letters() {
         "{:?}",
         preview.problems
     );
-    let mismatch = preview
-        .problems
-        .iter()
-        .find(|problem| problem.is(ProblemKind::PartitionsDiffer));
+    let mismatch = preview.problems.iter().find(|problem| {
+        problem.is(ProblemKind::PartitionsDiffer) && problem.message.contains("does not have")
+    });
     assert_eq!(
         mismatch.map(|problem| (problem.messages, problem.blocking)),
         Some((3, false)),

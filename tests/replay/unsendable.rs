@@ -160,7 +160,9 @@ async fn record_newer_than_its_dead_letter_is_never_sent() {
     produce_dead_letters(&scenario, dead_letters).await;
     scenario.start_consumer(accept()).await;
     let selection = json!({"offsets": [{"partition": 0, "ranges": "4-5"}]});
-    let spec = json!({"action": "Replay", "onUnsendable": "Skip", "selection": selection});
+    let spec = json!({
+        "action": "Replay", "onUnsendable": "Skip", "allow": ["HeadersLost"], "selection": selection,
+    });
     scenario.create_replay("try", spec).await;
     let (reason, status) = scenario.until_finished("try").await;
     assert_eq!(reason, "AllSettled", "{}", message(&status));

@@ -384,7 +384,7 @@ async fn oversized_message_is_parked_and_does_not_hold_its_key() {
 
     let user = User::in_namespace("auto-large").await;
     let shown = user.run("show auto-large", 0).await;
-    assert_contains(&shown, &["1 message is parked: it exceeds"]);
+    assert_contains(&shown, &["1 message is parked: it is too large"]);
     outage
         .configure_source(json!({"max.message.bytes": "100000"}))
         .await;
