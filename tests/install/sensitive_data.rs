@@ -141,6 +141,7 @@ async fn three_roles_resolve_an_incident_without_seeing_a_card_number() {
     unmasking_is_recorded(&user, &operator).await;
     masked_text_is_not_sent_as_a_value(&user).await;
     safeguards_need_their_verbs(&user).await;
+    null_removes_no_safeguard(&user).await;
     edit_waits_for_a_second_person(&user, &clients).await;
     nothing_is_trusted_without_the_policies(&user, &clients).await;
 
@@ -259,6 +260,24 @@ async fn safeguards_need_their_verbs(user: &User) {
             &user.shell(&patch, 1).await,
             &[&format!("the verb {verb} on sharegroupdlqs/cards")],
         );
+    }
+}
+
+async fn null_removes_no_safeguard(user: &User) {
+    for (field, spec) in [
+        ("mask", "payload: {mask: }"),
+        ("approval", "approval: "),
+        ("sourceTopics", "autoReplay: {selection: {sourceTopics: }}"),
+    ] {
+        let manifest = format!(
+            "{{apiVersion: redrive.dev/v1alpha1, kind: ShareGroupDLQ, metadata: {{name: other}}, \
+             spec: {{kafka: {{bootstrapServers: 'kafka:9092'}}, groupId: other, {spec}}}}}"
+        );
+        user.write("null.yaml", &format!("---\n{manifest}"));
+        let refused = user
+            .shell("kubectl apply --dry-run=server -f null.yaml", 1)
+            .await;
+        assert_contains(&refused, &[&format!("{field} is null")]);
     }
 }
 

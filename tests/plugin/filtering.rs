@@ -121,26 +121,38 @@ async fn mistyped_selection_or_edit_changes_nothing() {
         ),
         (
             r#"replay --where '$headers.tenat != "acme"'"#,
-            "--allow PathUnknown",
+            "--allow FilterSuspect",
         ),
         (
             "replay --remove-header tenat --set-header a=b",
             "no message has the header tenat",
         ),
+        (
+            "replay --set-header tenat=b",
+            "the header tenat is added beside",
+        ),
+        (
+            r#"dismiss --where '.id != "1"'"#,
+            "is compared with a string",
+        ),
     ] {
         let command = format!("{command} --yes {name}");
         user.expect_output(&command, 4, &["Blocked:", cause]).await;
+    }
+    for flag in ["--contains", "--error-contains"] {
+        let command = format!("dismiss {flag} ' ' --yes {name}");
+        user.expect_output(&command, 1, &["empty or blank"]).await;
     }
     let manifest = json!({"action": "Dismiss", "selection": {"where": [".ibna == null"]}});
     scenario.create_replay("manifest", manifest).await;
     let (reason, status) = scenario.until_finished("manifest").await;
     assert_eq!(reason, "Blocked");
-    assert!(matches!(&status.problems[..], [problem] if problem.is(ProblemKind::PathUnknown)));
+    assert!(matches!(&status.problems[..], [problem] if problem.is(ProblemKind::FilterSuspect)));
     assert_eq!(source_offsets(&user, name).await, [0, 1, 2, 3]);
 
     // Only the source has `iban`, and a closed message may still be excluded.
     for command in [
-        "dismiss --where '.id == 0 and .note == null' --allow PathUnknown",
+        "dismiss --where '.id == 0 and .note == null' --allow FilterSuspect",
         "replay --where '.iban == null' --exclude mistyped-0@0,mistyped-0@2",
     ] {
         user.run(&format!("{command} --yes {name}"), 0).await;

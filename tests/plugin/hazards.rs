@@ -64,6 +64,7 @@ async fn newer_value_and_tombstone_stand_unless_allowed() {
 
     let expected = [
         "Blocked: 2 messages have a newer record",
+        "kubectl redrive dismiss sgdlq/kr-newer --message 0@0-1",
         "To send the other 4: add --skip-unsendable To send them anyway: add --allow NewerRecordSameKey",
     ];
     user.expect_output("replay kr-newer --yes", BLOCKED, &expected)
@@ -106,7 +107,9 @@ async fn newer_value_and_tombstone_stand_unless_allowed() {
         .wait_for("Send the other 4 messages to kr-newer? [y/N]")
         .await;
     terminal.press("y\n");
-    assert_contains(&terminal.wait_for_exit(0).await, &["2 were skipped"]);
+    let ending = terminal.wait_for_exit(0).await;
+    assert_contains(&ending, &["2 were skipped"]);
+    assert!(!ending.contains("redrive rest"), "{ending}");
     assert_eq!(
         processed(&scenario).await,
         ["newer", "", "v2", "v3", "v4", "v5"]

@@ -26,7 +26,7 @@ const SPACE: &str = r"(?:\s|\\[nrt])";
 
 #[derive(Clone, Debug, thiserror::Error)]
 pub enum SearchError {
-    #[error("the text is empty")]
+    #[error("the text is empty or blank")]
     Empty,
     #[error("the text is longer than {MAX_SEARCH_CHARS} characters; search for a part of it")]
     TooLong,
@@ -56,7 +56,8 @@ pub struct Excerpt {
 impl Search {
     pub fn new(text: &str) -> Result<Self, SearchError> {
         let length = text.chars().count();
-        if length == 0 {
+        // Whitespace is ignored, so it alone would match every message.
+        if text.trim().is_empty() {
             return Err(SearchError::Empty);
         }
         if length > MAX_SEARCH_CHARS {

@@ -107,7 +107,7 @@ spec:
                   - HeadersLost
                   - Tombstones
                   - AbortedOriginal
-                  - PathUnknown
+                  - FilterSuspect
                   - EditSuspect
                   - SearchIncomplete
                   - RegistryUnavailable

@@ -10,7 +10,7 @@ mod tests;
 
 use super::replay_status::{self as status, ReturnedFilter, progress, reason};
 use super::successor::{Successor, left_over};
-use super::{Action, DLQReplay, Setting, Tolerance, Watch};
+use super::{Action, DLQReplay, ProblemKind, Setting, Tolerance, Watch};
 use crate::outcome::Reason;
 use crate::text::{counted, pluralize};
 use crate::{QueueKind, schema};
@@ -519,8 +519,8 @@ impl Adviser<'_> {
                 count,
                 format!("show {}", self.queue),
             );
-        } else if reason(self.replay) == Some(Reason::TargetChanged) {
-            // The remainder may be gone with its topic.
+        } else if reason(self.replay) == Some(Reason::TargetChanged) || self.has_left_only_harm() {
+            // The remainder may be gone with its topic, or no fix would make it safe to send.
             self.step(
                 NextStepType::ShowQueue,
                 "See what is open",
@@ -544,6 +544,25 @@ impl Adviser<'_> {
             self.send_rest();
             self.edit_or_dismiss_returned();
         }
+    }
+
+    /// Whether all that is left was skipped because sending it could do harm.
+    fn has_left_only_harm(&self) -> bool {
+        let progress = progress(self.replay);
+        let mut kinds = status::preview(self.replay)
+            .into_iter()
+            .flat_map(|preview| &preview.problems)
+            .filter_map(|problem| ProblemKind::named(problem.name()));
+        let is_harm = |kind| {
+            matches!(
+                kind,
+                ProblemKind::NewerRecordSameKey
+                    | ProblemKind::Superseded
+                    | ProblemKind::Republished
+                    | ProblemKind::AbortedOriginal
+            )
+        };
+        progress.skipped > 0 && progress.remaining + progress.returned == 0 && kinds.any(is_harm)
     }
 
     fn after_no_success(&mut self) {

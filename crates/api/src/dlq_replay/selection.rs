@@ -102,18 +102,18 @@ pub struct Selection {
     /// case, and also looks inside JSON escapes and common encodings. Unlike contains, it decodes
     /// no Avro or Protobuf, and whitespace must match.
     #[serde(default, skip_serializing_if = "Option::is_none")]
-    #[schemars(with = "schema::Text", extend("minLength" = 1, "maxLength" = 256))]
+    #[schemars(with = "schema::Text", extend("minLength" = 1, "maxLength" = 256, "pattern" = r"\S"))]
     pub payload_contains: Option<String>,
 
     /// Text to find in the broker's error message (the __dlq.errors.message header), or in an
     /// application's exception class, message or stack trace, ignoring case.
     #[serde(skip_serializing_if = "Option::is_none")]
-    #[schemars(length(min = 1, max = 256))]
+    #[schemars(length(min = 1, max = 256), extend("pattern" = r"\S"))]
     pub error_contains: Option<String>,
 
     /// Like errorContains, but case-sensitive. To search the payload, use payloadContains.
     #[serde(skip_serializing_if = "Option::is_none")]
-    #[schemars(length(min = 1, max = 256))]
+    #[schemars(length(min = 1, max = 256), extend("pattern" = r"\S"))]
     pub message_contains: Option<String>,
 
     /// Minimum delivery count.

@@ -413,7 +413,7 @@ impl Editor {
             if self.masks.is_empty() {
                 check.observe_set(&self.set_headers, &editable.record);
             }
-            check.observe_removed(&self.remove_headers, &editable.record);
+            check.observe_removed(&editable.record);
         }
         let headers = self.edit_headers(&editable.record.headers, editable.dead_letter);
         // A header may hold a copy of a masked value, so the result must not show whether the new

@@ -235,7 +235,7 @@ pub async fn observe(
         .transpose()?;
     let (mut scanner, skipped) =
         Box::pin(scan(&scope, matcher.clone(), editor, &past, spans.clone())).await?;
-    Box::pin(scanner.find_unknown_paths(clip(&full_spans(&log), &log))).await?;
+    Box::pin(scanner.check_filters(clip(&full_spans(&log), &log))).await?;
     let adoption = Box::pin(adoption::observe(queue, &mut scanner, is_automatic)).await?;
     let topics = scanner.classifier.topics;
     let mut scan = scanner.result;

@@ -156,6 +156,8 @@ pub struct Matching {
     pub unmatched_exclusions: Vec<DeadLetterId>,
     /// The paths of `where` that no dead letter, schema or sample of the source has.
     pub unknown_paths: Vec<MissingPath>,
+    /// Describes each comparison in `where` that cannot mean what it says.
+    pub wrong_comparisons: Vec<String>,
 }
 
 /// Where the selected messages can be read from.

@@ -46,7 +46,7 @@ pub struct EditArgs {
     #[arg(long)]
     pub unconfirmed: bool,
     /// Send to this topic, for a dead letter that does not name its source
-    #[arg(long, value_name = "TOPIC")]
+    #[arg(long, value_name = "TOPIC", value_parser = super::values::not_blank)]
     pub to: Option<String>,
     #[command(flatten)]
     pub headers: HeaderFlags,

@@ -1,7 +1,7 @@
 //! Filter flags, which build `spec.selection`. Each flag also accepts its field name as an alias.
 
 use super::address::{Address, dead_letter_offsets, source_offsets};
-use super::values::{distinct, variant};
+use super::values::{distinct, not_blank, variant};
 use crate::failure::Failure;
 use clap::{Args, value_parser};
 use jiff::{Timestamp, tz::TimeZone};
@@ -60,7 +60,8 @@ pub struct Filters {
         long,
         alias = "source-topics",
         value_name = "TOPIC",
-        value_delimiter = ','
+        value_delimiter = ',',
+        value_parser = not_blank
     )]
     pub source_topic: Vec<String>,
     /// Source partition
@@ -73,7 +74,7 @@ pub struct Filters {
     )]
     pub source_partition: Vec<i32>,
     /// Text in the broker's error message, or in an application's exception or stack trace
-    #[arg(long, alias = "message-contains", value_name = "TEXT")]
+    #[arg(long, alias = "message-contains", value_name = "TEXT", value_parser = not_blank)]
     pub error_contains: Option<String>,
     /// Minimum delivery count in a share group
     #[arg(long, value_name = "N", hide_short_help = true)]

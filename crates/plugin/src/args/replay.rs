@@ -14,7 +14,7 @@ use serde_json::{Value, json};
 pub struct TargetFlags {
     /// Send to this topic instead of the queue's replay topic or each message's source topic. A
     /// copy includes the messages that were already replayed elsewhere
-    #[arg(long, value_name = "TOPIC")]
+    #[arg(long, value_name = "TOPIC", value_parser = super::values::not_blank)]
     pub to: Option<String>,
     /// Send to each message's source topic, although the queue has a replay topic
     #[arg(long, conflicts_with = "to")]
@@ -167,7 +167,7 @@ pub struct DismissalFlags {
     #[arg(long, value_name = "TEXT")]
     reason: Option<String>,
     /// Go ahead despite this type of problem, which a blocked preview names
-    #[arg(long, value_name = "PROBLEM", value_parser = [ProblemKind::PathUnknown.name()])]
+    #[arg(long, value_name = "PROBLEM", value_parser = [ProblemKind::FilterSuspect.name()])]
     allow: Vec<String>,
 }
 

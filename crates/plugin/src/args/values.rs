@@ -69,3 +69,11 @@ pub fn step_size(text: &str) -> Result<i32, &'static str> {
 pub fn distinct<T: Clone + Ord>(values: &[T]) -> Vec<T> {
     BTreeSet::from_iter(values).into_iter().cloned().collect()
 }
+
+/// Refuses what an unset shell variable leaves.
+pub fn not_blank(text: &str) -> Result<String, &'static str> {
+    if text.trim().is_empty() {
+        return Err("the text is empty or blank");
+    }
+    Ok(text.into())
+}

@@ -116,7 +116,8 @@ impl FixedOffer {
         offer
     }
 
-    /// Leaves out the messages that automatic replay holds.
+    /// Leaves out the messages that automatic replay holds, unless that is only for their age. The
+    /// preview judges those by the evidence.
     fn select(&mut self, queue: &QueueView, answer: &WhyAnswer, selection: CauseSelection) {
         let CauseSelection {
             mut filters,
@@ -128,7 +129,8 @@ impl FixedOffer {
         let holds = queue
             .auto_replay_status()
             .into_iter()
-            .flat_map(|status| &status.holds);
+            .flat_map(|status| &status.holds)
+            .filter(|hold| hold.problem != ProblemKind::PredatesQueue.name());
         if answer.sampled {
             self.left.held = holds.clone().map(|hold| hold.messages.unsigned_abs()).sum();
             filters.exclude_offsets = by_partition(holds.flat_map(|hold| hold.offsets.clone()));

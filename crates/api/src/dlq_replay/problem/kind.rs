@@ -201,7 +201,6 @@ problems! {
     Tombstones: Messages, Guards, Holds,
         remedies: [Manual("have the producer send <it|them> again"), Exclude];
     AbortedOriginal: Messages, Guards, Holds,
-        remedies: [Manual("dismiss <it|them>"), Exclude],
         held: "<its|their> transaction was aborted";
     NoLiveConsumers: Messages, Warns, Waits;
     KeyOrder: Messages, Warns, Waits;
@@ -210,8 +209,8 @@ problems! {
 
     /// An offset or a source address of the selection matches no dead letter.
     ExclusionUnused: Selection, Blocks, Waits;
-    /// A filter reads a path that no dead letter, schema or sample of the source has.
-    PathUnknown: Selection, Guards, Waits;
+    /// A filter reads a path that nothing has, or compares it with a value of another kind.
+    FilterSuspect: Selection, Guards, Waits;
     /// The edit may not do what was meant. That blocks only if the messages show a slip.
     EditSuspect: Replay, Guards, Waits;
 

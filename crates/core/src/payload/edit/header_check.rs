@@ -11,6 +11,7 @@ pub struct HeaderCheck {
     first_values: BTreeMap<String, Vec<u8>>,
     /// At most two for each header. They quote no value.
     slips: BTreeSet<String>,
+    removed: Vec<String>,
     /// The headers to remove that no record has had so far, and whether any had a similar one.
     unseen: BTreeMap<String, bool>,
 }
@@ -26,6 +27,7 @@ pub struct HeaderDoubt {
 impl HeaderCheck {
     pub fn new(remove: &[String]) -> Self {
         Self {
+            removed: remove.to_vec(),
             unseen: remove.iter().map(|name| (name.clone(), false)).collect(),
             ..Self::default()
         }
@@ -48,8 +50,8 @@ impl HeaderCheck {
         slips.chain(unseen).collect()
     }
 
-    pub fn observe_removed(&mut self, remove: &[String], record: &Record) {
-        let is_removed = |key: &[u8]| remove.iter().any(|name| name.as_bytes() == key);
+    pub fn observe_removed(&mut self, record: &Record) {
+        let is_removed = |key: &[u8]| self.removed.iter().any(|name| name.as_bytes() == key);
         self.unseen.retain(|name, has_similar| {
             let keys = || record.headers.iter().map(|header| header.key);
             *has_similar |= keys().any(|key| !is_removed(key) && is_similar(name, key));
@@ -58,6 +60,10 @@ impl HeaderCheck {
     }
 
     pub fn observe_set(&mut self, set: &[NewHeader], record: &Record) {
+        let is_edited = |key: &[u8]| {
+            let mut names = set.iter().map(|new| &new.name).chain(&self.removed);
+            names.any(|name| name.as_bytes() == key)
+        };
         for new in set {
             let name = &new.name;
             match record.header(name) {
@@ -74,7 +80,7 @@ impl HeaderCheck {
                 None if record
                     .headers
                     .iter()
-                    .any(|it| letters(it.key) == letters(name.as_bytes())) =>
+                    .any(|it| !is_edited(it.key) && is_similar(name, it.key)) =>
                 {
                     self.slips.insert(format!(
                         "the header {name} is added beside one that is spelled slightly \

@@ -105,6 +105,7 @@ const RULES_IF_SELECTED: &[Rule] = &[
     partitioning::keys_change_partition,
     selection::address_unmatched,
     selection::path_unknown,
+    selection::comparison_wrong,
     warnings::original_timestamps,
     edits::edit_unused,
     edits::edited_before,

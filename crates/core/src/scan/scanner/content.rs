@@ -304,6 +304,11 @@ impl ContentScan {
         self.findings.lock().similar_header.clone()
     }
 
+    /// Describes the comparisons whose results do not depend on the values as they seem to.
+    pub fn wrong_comparisons(&self) -> Vec<String> {
+        self.findings.lock().comparisons.cautions()
+    }
+
     /// Returns `None` if the selection has neither `where` nor `contains`, nor any filter that
     /// masks affect.
     pub fn report(&self, misses: &Misses, audience: Audience) -> Option<FilterReport> {

@@ -17,9 +17,10 @@ const MAX_PARTITIONS: usize = 16;
 const OFFSETS_PER_END: usize = 100;
 
 impl Scanner<'_> {
-    /// Looks for the paths that the finished scan has not seen: in the source, in all dead letters
-    /// of `spans`, and in the schemas of both.
-    pub async fn find_unknown_paths(&mut self, spans: Vec<Span>) -> Result<(), ScanError> {
+    /// Notes the mistakes in `where`. A path that the finished scan has not seen is first looked
+    /// for in the source, in all dead letters of `spans`, and in the schemas of both.
+    pub async fn check_filters(&mut self, spans: Vec<Span>) -> Result<(), ScanError> {
+        self.result.matching.wrong_comparisons = self.content.wrong_comparisons();
         if self.result.messages == 0 || self.content.missing_paths().is_empty() {
             return Ok(());
         }

@@ -9,7 +9,11 @@ fn selected(offer: &FixedOffer) -> Option<String> {
 }
 
 fn queue_holding(ranges: &str) -> QueueView {
-    let holds = json!([{"problem": "TooLarge", "messages": 2, "offsets": [{"partition": 0, "ranges": ranges}]}]);
+    queue_holding_for("TooLarge", ranges)
+}
+
+fn queue_holding_for(problem: &str, ranges: &str) -> QueueView {
+    let holds = json!([{"problem": problem, "messages": 2, "offsets": [{"partition": 0, "ranges": ranges}]}]);
     fixtures::automatic_queue(json!({"autoReplay": {
         "state": "Idle", "message": "", "waiting": 0, "parked": 250, "outsideSelection": 0, "stoppedRuns": 0, "holds": holds,
     }}))
@@ -30,6 +34,13 @@ fn only_what_is_fixed_and_safe_is_selected() {
         FixedOffer::new(&queue_holding("0"), &answer, false).causes,
         ["NoRate"]
     );
+}
+
+#[test]
+fn message_that_is_held_for_its_age_is_left_to_the_preview() {
+    let queue = queue_holding_for("PredatesQueue", "155-160");
+    let offer = FixedOffer::new(&queue, &fixtures::two_causes(), true);
+    assert_eq!(selected(&offer).as_deref(), Some("0@11-156"));
 }
 
 #[test]

@@ -169,13 +169,17 @@ pub(super) fn has_later_copy(input: &RuleInput<'_>) -> Vec<Finding> {
     }))
 }
 
-/// Adds the command that dismisses the finding's messages, unless they are too many for one.
-fn with_dismissal(input: &RuleInput<'_>, found: Finding, condition: &str) -> Finding {
-    let Some(filter) = message_flag(&found.dead_letters) else {
-        return found;
+/// Adds the advice to dismiss the finding's messages, with its command unless they are too many for
+/// one. Without it, the only thing to paste would be the flag that sends them anyway.
+pub(super) fn with_dismissal(input: &RuleInput<'_>, found: Finding, condition: &str) -> Finding {
+    let remedy = match message_flag(&found.dead_letters) {
+        Some(filter) => Remedy::run(
+            format!("close <it|them> if {condition}"),
+            dismiss_command(input, &filter),
+        ),
+        None => Remedy::manual(format!("dismiss <it|them> if {condition}")),
     };
-    let description = format!("close <it|them> if {condition}");
-    found.with_remedy(Remedy::run(description, dismiss_command(input, &filter)))
+    found.with_remedy(remedy)
 }
 
 /// Reports what `skipRepublished` has left out. Blocks if not every message could be checked.

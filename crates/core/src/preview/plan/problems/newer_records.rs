@@ -1,5 +1,6 @@
 //! Problems with messages that could undo a newer value or a deletion of their key.
 
+use super::history::with_dismissal;
 use super::messages::dead_letters_from;
 use super::rule::{Finding, RuleInput};
 use crate::api::{ProblemKind, Remedy, SpecField};
@@ -34,7 +35,8 @@ pub(super) fn same_key(input: &RuleInput<'_>) -> Vec<Finding> {
     Vec::from_iter(if skips_superseded(input) {
         Finding::if_any(ProblemKind::Superseded, dead_letters, cause)
     } else {
-        Finding::if_any(ProblemKind::NewerRecordSameKey, dead_letters, cause).map(with_remedies)
+        Finding::if_any(ProblemKind::NewerRecordSameKey, dead_letters, cause)
+            .map(|found| with_remedies(input, found))
     })
 }
 
@@ -88,7 +90,7 @@ pub(super) fn untraceable(input: &RuleInput<'_>) -> Vec<Finding> {
              key|their keys> may have been updated or deleted"
         )
     });
-    Vec::from_iter(found.map(with_remedies))
+    Vec::from_iter(found.map(|found| with_remedies(input, found)))
 }
 
 pub(super) fn unknown(input: &RuleInput<'_>) -> Vec<Finding> {
@@ -110,9 +112,13 @@ pub(super) fn unknown(input: &RuleInput<'_>) -> Vec<Finding> {
 }
 
 /// The row lacks these, because a mere update is no reason to dismiss a message.
-fn with_remedies(found: Finding) -> Finding {
-    let dismiss = Remedy::manual("dismiss <it|them>, unless the older value is the right one");
-    found.with_remedy(dismiss).with_exclusion()
+fn with_remedies(input: &RuleInput<'_>, found: Finding) -> Finding {
+    with_dismissal(
+        input,
+        found,
+        "<its key has|their keys have> the right value now",
+    )
+    .with_exclusion()
 }
 
 fn skips_superseded(input: &RuleInput<'_>) -> bool {

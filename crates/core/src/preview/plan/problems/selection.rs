@@ -53,7 +53,7 @@ pub(super) fn address_unmatched(input: &RuleInput<'_>) -> Vec<Finding> {
 /// jq reads a mistyped path as null, so `.ibna == null` matches every message.
 pub(super) fn path_unknown(input: &RuleInput<'_>) -> Vec<Finding> {
     let paths = &input.observed.scan.matching.unknown_paths;
-    if paths.is_empty() || !is_checked(input, ProblemKind::PathUnknown) {
+    if paths.is_empty() || !is_checked(input, ProblemKind::FilterSuspect) {
         return Vec::new();
     }
     let describe = |MissingPath { path, nearest, .. }: &MissingPath| match nearest {
@@ -65,7 +65,16 @@ pub(super) fn path_unknown(input: &RuleInput<'_>) -> Vec<Finding> {
          Check the spelling",
         list(paths.iter().map(describe).collect())
     );
-    vec![Finding::new(ProblemKind::PathUnknown, 0, cause)]
+    vec![Finding::new(ProblemKind::FilterSuspect, 0, cause)]
+}
+
+/// jq compares different types without an error, so `.id != "1"` matches every message with a number.
+pub(super) fn comparison_wrong(input: &RuleInput<'_>) -> Vec<Finding> {
+    if !is_checked(input, ProblemKind::FilterSuspect) {
+        return Vec::new();
+    }
+    let causes = input.observed.scan.matching.wrong_comparisons.iter();
+    Vec::from_iter(causes.map(|cause| Finding::new(ProblemKind::FilterSuspect, 0, cause.clone())))
 }
 
 /// A selection that its preview found in order stays so at the start, although retention may have

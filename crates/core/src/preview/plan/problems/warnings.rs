@@ -1,6 +1,7 @@
 //! Problems that a user may accept: warnings, and a few that block unless they are allowed.
 
 use super::groups::age_when_sent;
+use super::history::with_dismissal;
 use super::rule::{Finding, RuleInput, if_any};
 use crate::api::text::pluralize;
 use crate::api::{PreviewTarget, ProblemKind, Remedy, SpecField, Target};
@@ -89,8 +90,8 @@ pub(super) fn ledger_was_lost(input: &RuleInput<'_>) -> Vec<Finding> {
         )
     });
     let is_harmless = input.is_scratch_copy() || input.accepts_duplicates();
-    let check = Remedy::manual("check the application, and dismiss what it has processed");
-    let found = found.map(|found| found.with_remedy(check).with_exclusion());
+    let processed = "the application has processed <it|them>";
+    let found = found.map(|found| with_dismissal(input, found, processed).with_exclusion());
     Vec::from_iter(found.map(|found| found.only_warn_if(is_harmless)))
 }
 
@@ -200,5 +201,7 @@ pub(super) fn aborted_original(input: &RuleInput<'_>) -> Vec<Finding> {
              transactions>, so consumers with read_committed were never meant to see <it|them>"
         )
     });
+    let unneeded = "nothing needs <it|them>";
+    let found = found.map(|found| with_dismissal(input, found, unneeded).with_exclusion());
     Vec::from_iter(found.map(|found| found.only_warn_if(input.is_scratch_copy())))
 }
