@@ -454,6 +454,7 @@ spec:
                     maxLength: 256
                     minLength: 1
                     nullable: true
+                    pattern: \S
                     type: string
                   excludeOffsets:
                     description: Offsets in the dead-letter topic to exclude.
@@ -604,6 +605,7 @@ spec:
                     maxLength: 256
                     minLength: 1
                     nullable: true
+                    pattern: \S
                     type: string
                   minAttempts:
                     description: >-
@@ -659,6 +661,7 @@ spec:
                     maxLength: 256
                     minLength: 1
                     nullable: true
+                    pattern: \S
                     x-kubernetes-int-or-string: true
                     x-kubernetes-validations:
                     - message: >-

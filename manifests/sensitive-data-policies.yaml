@@ -136,7 +136,19 @@ spec:
   # Automatic replays wait for no approval.
   - name: automates
     expression: "variables.approval != '' && has(object.spec.autoReplay) && (oldObject == null || object.spec.?autoReplay != oldObject.spec.?autoReplay)"
+  - name: applied
+    expression: "dyn(object).metadata.?annotations[?'kubectl.kubernetes.io/last-applied-configuration'].orValue('')"
+  - name: appliedBefore
+    expression: "oldObject == null ? '' : dyn(oldObject).metadata.?annotations[?'kubectl.kubernetes.io/last-applied-configuration'].orValue('')"
+  # Client-side apply drops a null, which would remove a safeguard or widen automatic replay. Only its annotation shows that.
+  - name: droppedNull
+    expression: >-
+      variables.applied == variables.appliedBefore ? '' : variables.applied.find(
+      '"(payload|mask|approval|selection|causes|sourceTopics|sourcePartitions|errorContains|minDeliveries)":null')
   validations:
+  - expression: "variables.droppedNull == ''"
+    messageExpression: "variables.droppedNull.find('[a-zA-Z]+') + ' is null, as when a template leaves it empty; give it a value or leave it out'"
+    reason: Invalid
   - expression: "!variables.weakensMasks || variables.dlq.check('unmask').allowed()"
     messageExpression: "request.userInfo.username + ' may not remove or change a mask, or change how masked messages are decoded: the verb unmask on ' + request.resource.resource + '/' + object.metadata.name + ' (redrive.dev) is not granted'"
     reason: Forbidden

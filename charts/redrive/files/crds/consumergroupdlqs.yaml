@@ -266,6 +266,7 @@ spec:
                         description: Text to find in the exception's class, message or stack trace, ignoring case.
                         maxLength: 256
                         minLength: 1
+                        pattern: \S
                         type: string
                       excludeOffsets:
                         description: Not allowed in automatic replay.
@@ -440,6 +441,7 @@ spec:
                         description: Not allowed in automatic replay.
                         maxLength: 256
                         minLength: 1
+                        pattern: \S
                         type: string
                         x-kubernetes-validations:
                         - message: >-
@@ -504,6 +506,7 @@ spec:
                         description: Not allowed in automatic replay.
                         maxLength: 256
                         minLength: 1
+                        pattern: \S
                         x-kubernetes-int-or-string: true
                         x-kubernetes-validations:
                         - message: >-

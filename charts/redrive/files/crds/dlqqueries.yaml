@@ -214,6 +214,7 @@ spec:
                           or in an application's exception class, message or stack trace, ignoring case.
                         maxLength: 256
                         minLength: 1
+                        pattern: \S
                         type: string
                       excludeOffsets:
                         description: Offsets in the dead-letter topic to exclude.
@@ -355,6 +356,7 @@ spec:
                           payloadContains.
                         maxLength: 256
                         minLength: 1
+                        pattern: \S
                         type: string
                       minAttempts:
                         description: >-
@@ -406,6 +408,7 @@ spec:
                           contains, it decodes no Avro or Protobuf, and whitespace must match.
                         maxLength: 256
                         minLength: 1
+                        pattern: \S
                         x-kubernetes-int-or-string: true
                         x-kubernetes-validations:
                         - message: >-
@@ -610,6 +613,7 @@ spec:
                           or in an application's exception class, message or stack trace, ignoring case.
                         maxLength: 256
                         minLength: 1
+                        pattern: \S
                         type: string
                       excludeOffsets:
                         description: Offsets in the dead-letter topic to exclude.
@@ -751,6 +755,7 @@ spec:
                           payloadContains.
                         maxLength: 256
                         minLength: 1
+                        pattern: \S
                         type: string
                       minAttempts:
                         description: >-
@@ -802,6 +807,7 @@ spec:
                           contains, it decodes no Avro or Protobuf, and whitespace must match.
                         maxLength: 256
                         minLength: 1
+                        pattern: \S
                         x-kubernetes-int-or-string: true
                         x-kubernetes-validations:
                         - message: >-
@@ -1142,6 +1148,7 @@ spec:
                           or in an application's exception class, message or stack trace, ignoring case.
                         maxLength: 256
                         minLength: 1
+                        pattern: \S
                         type: string
                       excludeOffsets:
                         description: Offsets in the dead-letter topic to exclude.
@@ -1283,6 +1290,7 @@ spec:
                           payloadContains.
                         maxLength: 256
                         minLength: 1
+                        pattern: \S
                         type: string
                       minAttempts:
                         description: >-
@@ -1334,6 +1342,7 @@ spec:
                           contains, it decodes no Avro or Protobuf, and whitespace must match.
                         maxLength: 256
                         minLength: 1
+                        pattern: \S
                         x-kubernetes-int-or-string: true
                         x-kubernetes-validations:
                         - message: >-
@@ -1558,6 +1567,7 @@ spec:
                           or in an application's exception class, message or stack trace, ignoring case.
                         maxLength: 256
                         minLength: 1
+                        pattern: \S
                         type: string
                       excludeOffsets:
                         description: Offsets in the dead-letter topic to exclude.
@@ -1699,6 +1709,7 @@ spec:
                           payloadContains.
                         maxLength: 256
                         minLength: 1
+                        pattern: \S
                         type: string
                       minAttempts:
                         description: >-
@@ -1750,6 +1761,7 @@ spec:
                           contains, it decodes no Avro or Protobuf, and whitespace must match.
                         maxLength: 256
                         minLength: 1
+                        pattern: \S
                         x-kubernetes-int-or-string: true
                         x-kubernetes-validations:
                         - message: >-
