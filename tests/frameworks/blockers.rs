@@ -5,7 +5,7 @@ use super::handmade::{
     write_dead_letters,
 };
 use super::{ReplayTotals, assert_blockers, counts, problem, run_query};
-use crate::support::{GroupScenario, until};
+use crate::support::{GroupScenario, base64, until};
 use redrive::api::SettlementStrength;
 use redrive::api::dlq_query::{Content, MessagesQuestion};
 use serde_json::json;
@@ -55,7 +55,9 @@ async fn preview_waits_for_a_pending_commit() {
     .await;
 
     // A failure during the wait is not committed either, and must not block in turn.
-    scenario.base.clients.produce(name, 1, 1).await;
+    let record = json!({"key": base64("k3"), "value": base64("v3"), "partition": 0});
+    let request = json!({"topic": name, "records": [record]});
+    scenario.base.clients.request("produce", request).await;
     write_dead_letters(
         &scenario,
         vec![spring_dead_letter(RECOVERER, name, 3, name)],

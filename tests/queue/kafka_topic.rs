@@ -164,9 +164,18 @@ async fn topic_is_changed_only_through_kafka_topic() {
         .await
         .expect("a ledger");
     let operator = Operator::start_behind(&gate, "dlq-strimzi", &[]).await;
-    let topic_operator = strimzi.topic_operator();
     let topic_spec = |partitions: i32| json!({"partitions": partitions, "replicationFactor": 1, "config": {RETENTION: "3600000"}});
     strimzi.apply("made", topic_spec(2), json!({})).await;
+    // The only request so far is a dry run, which shows the defaults that the brokers accept.
+    until(
+        "the KafkaTopic",
+        || strimzi.topic("dlq.made"),
+        Option::is_some,
+    )
+    .await;
+    assert_eq!(strimzi.partitions("dlq.made").await, None);
+    strimzi.kafka.proxy.take_request_counts();
+    let topic_operator = strimzi.topic_operator();
     let object = strimzi.world.reaches("made", "Ready").await;
     let ConditionReport { status, reason, .. } =
         condition(&object, conditions::TOPIC_READY).expect("TopicReady");

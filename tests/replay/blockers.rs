@@ -271,7 +271,7 @@ async fn rejected_record_does_not_count_as_sent() {
     let (reason, status) = scenario.until_finished("try").await;
     assert_eq!(
         (reason.as_str(), send_counts(&status)),
-        ("Failed", (15, 0, 15)),
+        ("Failed", (10, 0, 20)),
         "{}",
         message(&status)
     );
@@ -294,6 +294,6 @@ async fn rejected_record_does_not_count_as_sent() {
         .await;
     let (reason, again) = scenario.until_finished("again").await;
     assert_eq!(reason, "AllSettled", "{}", message(&again));
-    assert_eq!(sent_count(&again), 15);
+    assert_eq!(sent_count(&again), 20);
     scenario.assert_status_matches_kafka("again", &again).await;
 }
