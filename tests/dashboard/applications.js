@@ -76,7 +76,7 @@ async function exceptionSelectsItsMessages() {
 async function inexactCopyNeedsConsent() {
   await request("kafka", "deleteRecords", { topic: SOURCE, partition: 0, before: 1 });
   await user.press("Replay 4…");
-  await user.sees("Inexact copy", "1 first, then");
+  await user.sees("Inexact copy", "All in one step");
   assert.doesNotMatch(await user.text(), /spec\./);
   await user.audit("inexact-copy");
   await user.press("Send the copy anyway");

@@ -107,10 +107,10 @@ async function suspectSourceCanBeTrusted() {
   await request("kafka", "produce", { topic: `dlq.${NAME}`, records: [{ headers, timestamp: timestamp - 300_000 }] });
   await user.open(QUEUE);
   await user.press("Replay 1…");
-  await user.sees("Source may be recreated", "1 record is newer than its dead letter");
+  await user.sees("Positions suspect", "1 record is newer than its dead letter");
   await Promise.all([user.page.waitForEvent("load"), user.press(`Confirm that ${NAME} was not recreated`)]);
   await user.sees(`Replay 1 message to ${NAME}?`);
-  assert.doesNotMatch(await user.text(), /Source may be recreated/);
+  assert.doesNotMatch(await user.text(), /Positions suspect/);
   assert.deepEqual((await get(`dlqreplay ${user.name} -n ${NAME}`)).spec.trustSources, [NAME]);
 }
 
