@@ -160,7 +160,7 @@ async fn mistyped_rule_is_stopped_and_a_wrong_one_can_be_corrected() {
         "kubectl redrive preview kr-edit-rules --where '.ts > 1790000000000' --edit '.curency = 1'";
     user.shell(preview, 4).await;
     let warned = user
-        .shell(&format!("{preview} --allow EditSuspect"), 0)
+        .shell(&format!("{preview} --allow EditSuspect,FilterSuspect"), 0)
         .await;
     assert_contains(
         &warned,
