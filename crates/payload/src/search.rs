@@ -363,7 +363,6 @@ mod tests {
     fn header_separator_is_not_part_of_the_message() {
         let message = DecodedMessage::new(None, Some(b"x"), [(&b"tenant"[..], Some(&b"acme"[..]))]);
         for (text, is_found) in [
-            (" ", false),
             ("=", false),
             (":", false),
             ("tenant=acme", true),
@@ -371,6 +370,11 @@ mod tests {
         ] {
             assert_eq!(search(text).is_match(&message), is_found, "{text:?}");
         }
+    }
+
+    #[test]
+    fn blank_text_is_refused() {
+        assert!(matches!(Search::new(" \t"), Err(SearchError::Empty)));
     }
 
     #[test]

@@ -10,7 +10,11 @@ use crate::api::{Permission, QueueView, status, version};
 use crate::args::OffsetRange;
 use crate::failure::{Failure, unless_forbidden};
 use crate::views::offer::{ProposedTolerance, stop_condition};
-use crate::views::{approval, open, problems::recent_failure, settlement, text, uncertain};
+use crate::views::{
+    approval, open,
+    problems::{filter_report, recent_failure},
+    settlement, text, uncertain,
+};
 use askama::Template;
 use jiff::SignedDuration;
 use redrive_api::dlq_query::GroupsQuestion;
@@ -145,7 +149,7 @@ pub async fn page(
         to_source: (target.to_source || preview.replay_topic.is_some()).then_some(target.to_source),
         key_hash: target.key_hash.unwrap_or(KeyHash::Murmur2),
         recent_failure: recent_failure(preview, intent),
-        filter_notes: view::filter_notes(preview.filters.as_ref()),
+        filter_notes: view::filter_notes(filter_report(preview).as_ref()),
         received: if sends_nothing {
             None
         } else {

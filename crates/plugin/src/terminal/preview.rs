@@ -73,10 +73,8 @@ pub fn describe(
     listed: &[Message],
 ) -> Page {
     let mut page = Page::new();
-    filter_notes::add(
-        &mut page,
-        status::preview(replay).and_then(|preview| preview.filters.as_ref()),
-    );
+    let report = status::preview(replay).and_then(problems::filter_report);
+    filter_notes::add(&mut page, report.as_ref());
     let Some(preview) = startable(replay) else {
         match status::preview(replay) {
             Some(preview) if preview.messages == 0 && preview.scope.is_some() => {

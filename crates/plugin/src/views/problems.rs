@@ -2,7 +2,7 @@
 
 use super::text::ago;
 use crate::failure::sentence;
-use redrive_api::{Operation, Preview, Problem, ProblemKind, Remedy, SpecField};
+use redrive_api::{FilterReport, Operation, Preview, Problem, ProblemKind, Remedy, SpecField};
 
 pub struct ProblemView<'a> {
     pub problem: &'a Problem,
@@ -66,6 +66,14 @@ pub fn of_preview(preview: &Preview) -> impl Iterator<Item = ProblemView<'_>> {
             }
             view
         })
+}
+
+/// Returns the preview's report on its filters, without the cautions that a problem already gives.
+pub fn filter_report(preview: &Preview) -> Option<FilterReport> {
+    let mut report = preview.filters.clone()?;
+    let is_problem = |caution: &str| preview.problems.iter().any(|it| it.cause() == caution);
+    report.cautions.retain(|caution| !is_problem(caution));
+    Some(report)
 }
 
 fn can_be_skipped(problem: &Problem) -> bool {

@@ -148,7 +148,11 @@ mod tests {
     fn problems_fit_the_schema_and_blocking_ones_are_kept_first() {
         let of_kind = |kind: &ProblemKind| {
             let problem = Problem::of(*kind, 1, "cause");
-            let count = if problem.blocking { 1 } else { 2 };
+            let count = if problem.blocking {
+                1
+            } else {
+                MAX_PROBLEMS_PER_TYPE
+            };
             vec![problem; count]
         };
         let all = Vec::from_iter(ProblemKind::ALL.iter().rev().flat_map(of_kind));
