@@ -391,12 +391,13 @@ fn older_chart() -> tempfile::TempDir {
     let path = folder.path().join("files/crds/dlqreplays.yaml");
     let text = std::fs::read_to_string(&path).expect("the CRD");
     let mut crd: Value = serde_saphyr::from_str(&text).expect("YAML");
-    let fields =
-        crd.pointer_mut("/spec/versions/0/schema/openAPIV3Schema/properties/spec/properties");
-    fields
-        .and_then(Value::as_object_mut)
-        .and_then(|fields| fields.remove(NEW_FIELD))
-        .expect("the field");
+    let spec = &mut crd["spec"]["versions"][0]["schema"]["openAPIV3Schema"]["properties"]["spec"];
+    let fields = spec["properties"].as_object_mut().expect("the fields");
+    fields.remove(NEW_FIELD).expect("the field");
+    let rules = spec["x-kubernetes-validations"].as_array_mut();
+    rules
+        .expect("the rules")
+        .retain(|rule| !rule["rule"].to_string().contains(NEW_FIELD));
     std::fs::write(&path, serde_saphyr::to_string(&crd).expect("YAML")).expect("write the file");
     folder
 }
