@@ -99,8 +99,8 @@ impl Problem {
             || matches!(operation, Operation::Preview | Operation::Replay)
     }
 
-    /// Whether a replay may go ahead although nobody reads the problem. A kind that would block the
-    /// whole replay is harmless where its rule only warns.
+    /// Whether a replay may go ahead although no user reads the problem. A kind that would block
+    /// the whole replay is harmless where its rule only warns.
     pub fn is_harmless(&self) -> bool {
         let Some(kind) = ProblemKind::named(self.name()) else {
             return false;
