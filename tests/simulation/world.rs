@@ -35,8 +35,8 @@ pub trait Workload: Sized + 'static {
     const WRITE_APIS: &[ApiKey];
     /// The time step once nothing has been in flight for this long.
     const IDLE_TICK: Millis;
-    /// A run that takes longer is taken for a busy loop.
-    const MAX_CPU_SECONDS: u64 = 60;
+    /// A run that takes longer is taken for a busy loop. Unoptimized, a history takes up to a minute.
+    const MAX_CPU_SECONDS: u64 = 300;
 
     /// Runs the workload and returns the final state of the world.
     fn run(rng: Rng) -> World<Self>;
