@@ -135,10 +135,11 @@ impl Message {
     }
 
     /// The position that all dead letters of the message share. An origin without a topic ID may be
-    /// shared by several messages, so the record that failed takes its place.
+    /// shared by several messages. Their embedded payloads tell them apart, and without one, the
+    /// record that failed takes the origin's place.
     pub fn identity(&self) -> Position<'_> {
         let origin = self.origin();
-        if origin.id.is_nil() {
+        if origin.id.is_nil() && self.embedded.is_none() {
             self.source()
         } else {
             origin

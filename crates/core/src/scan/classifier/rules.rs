@@ -82,7 +82,8 @@ impl Rules<'_> {
             || age != Age::Current
             || dead_letter.suspicion == Suspicion::Wrong
             || fetch == Fetch::All
-            || self.past.redeliveries.has_resent();
+            || self.past.redeliveries.has_resent()
+            || self.loaded.links.of_any_id(source).next().is_some();
         let embedded = if dead_letter.has_payload && needs_fingerprint {
             embedded()
         } else {

@@ -411,6 +411,21 @@ fn unconfirmed_message_is_selected_only_on_request() {
 }
 
 #[test]
+fn return_shares_an_origin_without_a_topic_id_if_its_payload_is_equal() {
+    for (returned, messages) in [("a", 1), ("b", 2)] {
+        let mut fixture = fixture(vec![
+            dead_letter(0, 7, REJECTED, Some("a")),
+            dead_letter(1, 50, REJECTED, Some(returned)),
+        ])
+        .replay_in(TopicId::nil(), "first", "orders", "0", [0, 7, 50]);
+        fixture.topic = fixtures::topic_info("orders", 60..100, &[]);
+
+        let result = fixture.scan(&json!({"includeReplayed": true}));
+        assert_eq!(result.messages, messages, "{returned}");
+    }
+}
+
+#[test]
 fn collision_in_a_deleted_topic_is_left_to_the_user() {
     let dead_letters = vec![
         dead_letter(0, 7, REJECTED, Some("a")),
