@@ -69,7 +69,11 @@ impl Run {
     /// Sends a batch whose intent is committed. `remaining` counts the step's messages after it.
     pub(super) async fn deliver(
         &mut self,
-        IntendedBatch { messages, intent }: IntendedBatch,
+        IntendedBatch {
+            messages,
+            intent,
+            started,
+        }: IntendedBatch,
         remaining: u64,
         requests: Requests,
     ) -> Result<SentBatch, RunError> {
@@ -80,7 +84,6 @@ impl Run {
             ..
         } = messages;
         let delivery = self.begin_delivery(&intent, records)?;
-        let started = self.phase.steps().map_or(0, |steps| steps.clock.now());
 
         let (progress, activity) = (self.progress.clone(), sending(&intent));
         let operation = progress.begin_operation(&activity);

@@ -11,7 +11,7 @@ use crate::kafka::offset_set::PartitionSets;
 use crate::kafka::{TopicId, TopicPartition};
 use crate::ledger::{Evidence, Intent, IntentTarget, LedgerEntry, Outcome};
 use crate::scan::replaced::Replaced;
-use crate::time::now;
+use crate::time::{Millis, now};
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 use tokio::time::Instant;
@@ -24,6 +24,8 @@ const SAMPLE_INTERVAL: Duration = Duration::from_secs(2);
 pub(super) struct IntendedBatch {
     pub messages: ReplayBatch,
     pub intent: Intent,
+    /// The rate limit counts from here, so that the intent's commit does not slow the replay.
+    pub started: Millis,
 }
 
 /// For each target partition, a lower bound on the offset of any message that is still to be sent.
@@ -123,7 +125,11 @@ impl Run {
             replaces: replaced.by(messages.dead_letters.iter().map(|it| it.id())),
             ..steps.checkpoint(&self.job)
         };
-        Some(IntendedBatch { messages, intent })
+        Some(IntendedBatch {
+            messages,
+            intent,
+            started: steps.clock.now(),
+        })
     }
 }
 
