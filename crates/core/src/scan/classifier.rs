@@ -16,7 +16,7 @@ use crate::error::ScanError;
 use crate::kafka::TopicId;
 use crate::kafka::record::Record;
 use crate::ledger::dead_letter::{DeadLetter, Source};
-use crate::ledger::{Links, Position};
+use crate::ledger::{Links, Origin, Position};
 use crate::message::Message;
 use crate::message::resolve::Fingerprint;
 use crate::past::{Loaded, Past};
@@ -235,16 +235,22 @@ impl<'a> Classifier<'a> {
         }
 
         self.trace_origins(loaded.links, &mut messages).await?;
-        let origins: Vec<_> = messages
+        let rules = self.rules(loaded);
+        let unconfirmed: Vec<_> = messages
+            .iter()
+            .filter_map(|message| rules.unconfirmed_record(message))
+            .collect();
+        let records: Vec<_> = messages
             .iter()
             .filter(|message| message.replayed.is_some())
             .map(Message::origin)
+            .chain(unconfirmed.iter().map(Origin::position))
             .collect();
         let loaded = Loaded {
             actions: loaded
                 .actions
                 .dead_letters()
-                .load_messages(&origins)
+                .load_messages(&records)
                 .await?,
             ..loaded
         };

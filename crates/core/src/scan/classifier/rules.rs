@@ -4,7 +4,7 @@
 use super::{Fetch, Originals, Sources};
 use crate::kafka::TopicId;
 use crate::ledger::dead_letter::{Cause, DeadLetter, Suspicion};
-use crate::ledger::{Action, Link, MessageStatus, Position, ReplayRef};
+use crate::ledger::{Action, ActionKind, Link, MessageStatus, Origin, Position, ReplayRef};
 use crate::message::Answer;
 use crate::message::belonging::PositionDoubt;
 use crate::message::original::PositionClaim;
@@ -362,13 +362,36 @@ impl Rules<'_> {
                 is_reopened: false,
             };
         }
-        let records = [message.source(), message.origin()];
-        let records = if message.replayed.is_some() {
+        let sent = self.unconfirmed_record(message);
+        let other = sent.as_ref().map_or(message.origin(), Origin::position);
+        let records = [message.source(), other];
+        let records = if message.replayed.is_some() || sent.is_some() {
             &records[..]
         } else {
             &records[..1]
         };
         self.loaded.actions.of_message(dead_letter.id(), records)
+    }
+
+    /// Returns the record of the dead letter's unconfirmed send, if the origin has no topic ID. That
+    /// record may fail after all, and is then the only link to what was done next.
+    pub fn unconfirmed_record(&self, message: &Message) -> Option<Origin> {
+        if !message.origin().id.is_nil() {
+            return None;
+        }
+        let DeadLetter {
+            partition, offset, ..
+        } = message.dead_letter;
+        let actions = self.loaded.actions.dead_letters();
+        let action = actions
+            .of_dead_letter(partition, offset)
+            .filter(|action| matches!(action.kind, ActionKind::Expired | ActionKind::Skipped))?;
+
+        let replay = self.past.index.replay(&action.replay)?;
+        replay
+            .sent_moves()
+            .filter(|sent| sent.dlq_partition == partition)
+            .find_map(|sent| Some(sent.target_partition().at(sent.target_of(offset)?).into()))
     }
 
     /// A failure on one topic says nothing about a message that was sent to another, but it does
