@@ -264,10 +264,12 @@ fn lag_without_traffic(world: &mut World<Service>) {
     drain_with_lag(world);
 }
 
-/// The 100 messages would take too long in steps that do not grow.
+/// The 100 messages would take too long in steps that do not grow. The first step has four parts,
+/// and each waits for the lag.
 fn drain_with_lag(world: &mut World<Service>) {
-    world.kafka.lag = Some(3 * MINUTE / 2);
-    world.expect_drained(15 * MINUTE);
+    let lag = 3 * MINUTE / 2;
+    world.kafka.lag = Some(lag);
+    world.expect_drained(15 * MINUTE + 3 * lag);
 }
 
 scenario!(restarts, []);

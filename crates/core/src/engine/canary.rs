@@ -186,6 +186,8 @@ pub struct Canary {
     withheld: Option<u64>,
     /// Whether the step's later parts are sent even if too many messages have returned.
     completes_step: bool,
+    /// The time that the current step or part has beyond the step timeout.
+    extra_time: Millis,
     /// A step that an earlier owner started without sending anything.
     unsent_step: Option<StartedStep>,
     /// The messages of the latest consecutive steps that returned entirely. Small steps count
@@ -210,6 +212,7 @@ impl Canary {
             left_out: 0,
             withheld: None,
             completes_step: false,
+            extra_time: 0,
             unsent_step: None,
             returned_in_a_row: 0,
         }
@@ -358,6 +361,10 @@ impl Canary {
         self.phase = Phase::Sending;
     }
 
+    pub fn set_extra_time(&mut self, extra_time: Millis) {
+        self.extra_time = extra_time;
+    }
+
     /// Puts off the verdict on returns until the step's last part has its results, for as long as
     /// each part is quick and nothing else goes wrong.
     pub fn complete_step_despite_returns(&mut self) {
@@ -376,7 +383,7 @@ impl Canary {
         step.left_out += left_out;
         if step.unsent_count() <= self.withheld.unwrap_or(0) {
             self.withheld = self.withheld.map(|_| step.unsent_count());
-            let deadline = now + self.policy.step_timeout;
+            let deadline = now + self.policy.step_timeout + self.extra_time;
             step.deadline = Some(deadline);
             self.phase = Phase::Settling {
                 deadline,

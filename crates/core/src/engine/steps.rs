@@ -240,6 +240,7 @@ impl ActiveSteps {
         if let Some(step) = self.canary.step() {
             let size = self.pacer.begin_part(step);
             self.canary.record_part_started(size);
+            self.canary.set_extra_time(self.pacer.extra_time());
         }
         self.target_ends = TargetEnds::default();
         self.lag_meter = LagMeter::default();

@@ -123,18 +123,30 @@ impl StepFit {
             .fold(self.size_shown_by(last), f64::min)
             .min(last.sent as f64 * self.max_growth(last));
 
-        // Steps that stay at one size cannot show whether their time is lag, so one is made smaller.
-        // Under a lock that is too risky, because jobs of varying length could pass for lag.
+        // Steps that stay at one size cannot show whether their time is lag, so one is made smaller,
+        // and a lone message is followed by two. Under a lock that is too risky, because jobs of
+        // varying length could pass for lag.
         let may_measure = matches!(self.allowance, Allowance::Timeout(_)) && !self.is_lag_measured;
         let is_limited = size < 2.0 * last.sent as f64 && last.held > last.sending;
         let comparable = (last.sent as f64 / last.consumers / 2.0).floor();
         let measures_lag = may_measure && is_limited && self.steps.len() > 1 && comparable >= 1.0;
         let size = if measures_lag {
             size.min(comparable)
+        } else if may_measure && last.sent == 1 {
+            size.max(2.0)
         } else {
             size
         };
         Some((size.round() as u64).max(1))
+    }
+
+    /// The time that the next step gets beyond its timeout, so that a slow consumer group does not
+    /// time out on a step that is twice as large as the last.
+    pub fn extra_time(&self) -> Millis {
+        match (self.allowance, self.steps.front()) {
+            (Allowance::Timeout(_), Some(last)) if last.held > self.time_limit() => last.held,
+            _ => 0,
+        }
     }
 
     /// Under a lock, a step grows only as far as it would fit if the polls had missed some work,
@@ -288,6 +300,23 @@ mod tests {
         recent.update(&slow, false, 1000);
         assert_eq!(recent.size(1000), Some(3));
         assert_eq!(recent.size(RECENT_MILLIS), None);
+    }
+
+    #[test]
+    fn two_messages_tell_the_lag_of_a_consumer_group_from_slow_jobs() {
+        for (time_of_two, expected) in [(45_000, 60), (90_000, 1)] {
+            let mut fit = StepFit::new(Allowance::Timeout(60_000));
+            let step = |sent, held| StepTiming {
+                sent,
+                sending: 0,
+                held,
+                consumers: 1.0,
+            };
+            fit.add(step(1, 45_000), true);
+            assert_eq!((fit.max_size(), fit.extra_time()), (Some(2), 45_000));
+            fit.add(step(2, time_of_two), true);
+            assert_eq!(fit.max_size(), Some(expected));
+        }
     }
 
     #[test]

@@ -195,6 +195,11 @@ impl Pacer {
         size
     }
 
+    /// The time that the next step or part gets beyond the step timeout.
+    pub fn extra_time(&self) -> Millis {
+        self.fit.extra_time()
+    }
+
     /// Returns `None` if the part could not be timed.
     fn end_part(&mut self, step: &Step) -> Option<StepTiming> {
         let timer = self.timer.as_ref()?;

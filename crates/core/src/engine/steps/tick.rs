@@ -186,6 +186,7 @@ impl Run {
                 .record_step_started(number, size, steps.clock.now());
             let first_part = steps.pacer.begin_step(&self.job, size);
             steps.canary.record_part_started(first_part);
+            steps.canary.set_extra_time(steps.pacer.extra_time());
             // One return cannot tell a user whether that message or the consumer is broken. An
             // application is not asked again, because each failure holds up its live traffic.
             let is_sample = number == 1 && size <= MAX_SAMPLE_SIZE && !self.job.start.automatic;
