@@ -168,9 +168,11 @@ fn step_that_outlasts_the_lock_is_reported(case: &SlowJobs, rng: Rng) -> World<S
     // The jobs become slow only after the first step has been timed.
     world.set_job_time(0);
     world.start_replay_by_hand();
-    world.run_until("the first step is done", MINUTE, |world| {
-        world.outcome(160).left <= 150
-    });
+    let deadline = now() + MINUTE;
+    while world.outcome(160).left > 150 {
+        assert!(now() < deadline, "the first step is not done");
+        world.step();
+    }
     world.set_job_time(case.job_time);
     let status = json!(world.finish_replay_by_hand().status).to_string();
     assert!(world.late_jobs() > 0);
