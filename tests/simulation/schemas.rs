@@ -244,7 +244,8 @@ impl SampleMessage {
             .filter(|field| includes(&field["versions"], version) && field.get("tag").is_none())
         {
             let [name, kind] = ["name", "type"].map(|key| field[key].as_str().expect(key));
-            let kind = match kind.strip_prefix("[]") {
+            let element = kind.strip_prefix("[]");
+            let kind = match element {
                 Some(element) => {
                     put_length(&mut self.bytes, 1);
                     element
@@ -257,7 +258,13 @@ impl SampleMessage {
                 .flatten()
                 .find(|shared| shared["name"] == kind);
             match shared.or(field.get("fields").and(Some(field))) {
-                Some(inner) => self.put_struct(inner, common, version, overrides),
+                Some(inner) => {
+                    // A nullable struct starts with a byte that says whether it is there.
+                    if element.is_none() && field.get("nullableVersions").is_some() {
+                        self.bytes.push(1);
+                    }
+                    self.put_struct(inner, common, version, overrides)
+                }
                 None => self.put_value(name, kind, &overrides[name]),
             }
         }
@@ -281,7 +288,10 @@ impl SampleMessage {
                 (bytes, text)
             }
             _ => {
-                let width: usize = kind.trim_start_matches("int").parse().expect(kind);
+                let width: usize = kind
+                    .trim_start_matches(char::is_alphabetic)
+                    .parse()
+                    .expect(kind);
                 (
                     number.to_be_bytes()[8 - width / 8..].into(),
                     number.to_string(),
