@@ -25,7 +25,8 @@ use std::collections::{BTreeMap, BTreeSet, HashMap};
 /// Limits the tracked messages to a few MiB.
 pub const MAX_MESSAGES: usize = 200_000;
 const MAX_EXAMPLES: usize = 10;
-/// The partition of a message from another topic, which only its timestamp orders.
+/// The partition of a message that only its timestamp orders: one from another topic, or a replayed
+/// one whose dead letter named no position.
 const ELSEWHERE: i32 = -1;
 
 /// The selected messages that have a key, by source partition.
@@ -221,11 +222,13 @@ struct Newest {
 
 impl Newest {
     fn is_after(&self, partition: i32, message: &Keyed) -> bool {
-        match partition {
+        if [partition, self.partition].contains(&ELSEWHERE) {
             // An earlier copy of the message itself has its timestamp.
-            ELSEWHERE => self.timestamp > message.timestamp,
-            _ if partition == self.partition => self.offset > message.offset,
-            _ => self.timestamp >= message.timestamp,
+            self.timestamp > message.timestamp
+        } else if partition == self.partition {
+            self.offset > message.offset
+        } else {
+            self.timestamp >= message.timestamp
         }
     }
 }
@@ -396,10 +399,7 @@ impl NewerRecords {
         else {
             return;
         };
-        let origin = link
-            .as_ref()
-            .and_then(Link::origin)
-            .filter(|origin| origin.id == at.id);
+        let origin = link.as_ref().and_then(|link| origin_in_topic(link, at));
         let Position {
             partition, offset, ..
         } = origin.unwrap_or(at);
@@ -407,7 +407,7 @@ impl NewerRecords {
             .own_replay
             .as_ref()
             .is_some_and(|replay| record.header(REPLAY) == Some(replay.as_bytes()));
-        let is_selected = self.selected.contains(partition, offset);
+        let is_selected = partition != ELSEWHERE && self.selected.contains(partition, offset);
         if is_own || (is_selected && !(supersedes && self.counts_selected)) {
             return;
         }
@@ -456,6 +456,18 @@ impl NewerRecords {
             }
         }
     }
+}
+
+/// Returns where a replayed record's message was first written, unless that was another topic.
+fn origin_in_topic<'a>(link: &'a Link, record: Position<'_>) -> Option<Position<'a>> {
+    let origin = link.origin()?;
+    if origin.topic == link.replay.dlq_topic {
+        return Some(Position {
+            partition: ELSEWHERE,
+            ..origin
+        });
+    }
+    (origin.id == record.id).then_some(origin)
 }
 
 fn first_timestamp(replayed: &Record) -> Option<Millis> {
