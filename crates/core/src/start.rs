@@ -24,7 +24,7 @@ pub use self::object::{
     ReferencedPreview, could_run_again, effective_spec, has_sent_or_dismissed, has_started,
     qualified_name, reason_of,
 };
-use self::object::{annotation, approved_by, name};
+use self::object::{annotation, approved_by, name, was_recorded};
 pub use self::rules::explain_change;
 use self::rules::reason_not_to_start;
 pub use self::scan::{PreviewScan, Purpose};
@@ -119,8 +119,8 @@ async fn decide_first_start(
     if approved_by(object).is_some() {
         spec.preview_token = Some(referenced.preview.token.clone());
     }
-    if has_sent_or_dismissed(object) {
-        let message = "this DLQReplay has sent or dismissed messages, but the ledger has no entry \
+    if was_recorded(object) {
+        let message = "this DLQReplay has begun to send or dismiss, but the ledger has no entry \
                        for it. The replay history is lost, so nothing more is sent. Check what \
                        happened to the ledger topic. A new replay would send those messages \
                        again, unless it excludes the offsets in status.sent and status.uncertain";

@@ -1,6 +1,6 @@
 //! Keeps a replay from starting on a ledger that has lost entries.
 
-use super::{StartError, has_sent_or_dismissed};
+use super::{StartError, was_recorded};
 use crate::api::{ACCEPT_LEDGER, DLQReplay, FIELD_MANAGER_FLAG};
 use crate::kafka::{parse_topic_id, topic_id_text};
 use crate::ledger::{Completeness, Ledger};
@@ -11,7 +11,7 @@ const DELETED: &str = "some of its records were deleted";
 
 /// Whether a replay may have sent messages even though the ledger has no entry for it.
 pub async fn may_have_sent(queue: &Queue, object: &DLQReplay) -> Result<bool, StartError> {
-    if has_sent_or_dismissed(object)
+    if was_recorded(object)
         || object
             .status
             .as_ref()

@@ -54,6 +54,13 @@ pub fn has_sent_or_dismissed(object: &DLQReplay) -> bool {
     })
 }
 
+/// Whether the status proves that the ledger once had an entry for the replay. A step begins only
+/// after the start is committed, and may send before the status counts anything.
+pub(super) fn was_recorded(object: &DLQReplay) -> bool {
+    let status = object.status.as_ref();
+    has_sent_or_dismissed(object) || status.is_some_and(|status| status.step.is_some())
+}
+
 /// Whether the object would act on later failures if it were recreated. A token selects nothing
 /// new.
 pub fn could_run_again(object: &DLQReplay) -> bool {
