@@ -123,7 +123,8 @@ async fn decide_first_start(
         let message = "this DLQReplay has begun to send or dismiss, but the ledger has no entry \
                        for it. The replay history is lost, so nothing more is sent. Check what \
                        happened to the ledger topic. A new replay would send those messages \
-                       again, unless it excludes the offsets in status.sent and status.uncertain";
+                       again, unless it excludes the offsets in status.sent and status.uncertain. \
+                       Those can lack the last batch, so check your application first";
         return Ok(Decision::Finish(Reason::LedgerLost, message.into()));
     }
     let purpose = Purpose::Verify(&referenced.preview);
