@@ -101,7 +101,7 @@ impl Run {
         unsent.remove_empty_partitions();
         if let Some(steps) = self.phase.steps_mut() {
             let sent = dead_letters.len() as u64 - unsent.count();
-            steps.rate_limiter.record(sent, started);
+            steps.rate_limiter.record(sent, started, steps.pacer.rate);
             if !unsent.is_empty() {
                 // A slow broker gets what it managed. After an error, smaller batches isolate the cause.
                 let limit = if result.is_ok() {

@@ -8,6 +8,9 @@ const BATCH_MILLIS: u64 = 500;
 const MAX_BATCH_SIZE: u64 = 10_000;
 /// A `messagesPerSecond` of this value or more means no limit.
 const UNLIMITED: u64 = 1_000_000;
+/// A batch that starts up to this late counts as on time, so that its reads and checks do not lower
+/// the rate. A longer delay is not made up for, because that would be a burst.
+const MAX_LATENESS: Millis = 50;
 
 #[derive(Clone, Copy, Debug, Default)]
 pub struct RateLimiter {
@@ -46,9 +49,11 @@ impl RateLimiter {
         self.last_started + (1000.0 * sent as f64 / per_second).ceil() as Millis
     }
 
-    pub fn record(&mut self, sent: u64, started: Millis) {
+    pub fn record(&mut self, sent: u64, started: Millis, per_second: f64) {
+        let due = self.next_batch_at(per_second);
+        let is_on_time = self.last_sent > 0 && (0..=MAX_LATENESS).contains(&(started - due));
+        self.last_started = if is_on_time { due } else { started };
         self.last_sent = sent;
-        self.last_started = started;
         self.size_limit = self
             .size_limit
             .map(|size_limit| 2 * size_limit)
@@ -83,7 +88,7 @@ mod tests {
             let size = limiter.batch_size(100);
             sizes.push(size);
             if succeeds {
-                limiter.record(size, 0)
+                limiter.record(size, 0, 100.0)
             } else {
                 limiter.limit_to(size / 2)
             }
@@ -92,9 +97,18 @@ mod tests {
     }
 
     #[test]
+    fn only_a_short_delay_is_made_up_for() {
+        let mut limiter = RateLimiter::default();
+        for (started, next) in [(20, 520), (550, 1020), (1070, 1520), (1571, 2071)] {
+            limiter.record(50, started, 100.0);
+            assert_eq!(limiter.next_batch_at(100.0), next, "started at {started}");
+        }
+    }
+
+    #[test]
     fn rate_change_applies_immediately() {
         let mut limiter = RateLimiter::default();
-        limiter.record(50, 1_000);
+        limiter.record(50, 1_000, 100.0);
         assert_eq!(limiter.next_batch_at(100.0), 1_500);
         assert_eq!(
             limiter.next_batch_at(10.0),
