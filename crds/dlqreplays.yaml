@@ -87,11 +87,12 @@ spec:
                   rule: "false"
               action:
                 default: Preview
-                description: "Preview reports what a replay would do and changes nothing. Replay sends the messages. Dismiss marks them as handled without sending them. Can change once, from Preview to Replay or Dismiss, which requires previewToken. Default: Preview."
+                description: "Preview reports what a replay would do and changes nothing. Replay sends the messages. Dismiss marks them as handled without sending them. Can change once, from Preview to Replay or Dismiss, which requires previewToken. Pause stops the queue's running, automatic and new replays, until cancel is set or this DLQReplay is deleted. Default: Preview."
                 enum:
                 - Preview
                 - Replay
                 - Dismiss
+                - Pause
                 type: string
               allow:
                 description: >-
@@ -109,6 +110,7 @@ spec:
                   - AbortedOriginal
                   - FilterSuspect
                   - EditSuspect
+                  - Paused
                   - SearchIncomplete
                   - RegistryUnavailable
                   maxLength: 64
@@ -194,7 +196,7 @@ spec:
                   rule: self == oldSelf
               cancel:
                 default: false
-                description: "Stop the replay permanently. Can be set at any time and cannot be undone. Default: false."
+                description: "Stop the replay permanently, or end the pause. Can be set at any time and cannot be undone. Default: false."
                 type: boolean
                 x-kubernetes-validations:
                 - message: cancel cannot be undone; create a new DLQReplay for the remaining messages
@@ -1039,6 +1041,14 @@ spec:
               message: "reopen undoes dismissals: it requires action: Dismiss, and selection.state: Dismissed or selection.dismissedBy"
               reason: FieldValueForbidden
               rule: "!has(self.reopen) || !self.reopen || (self.action != 'Replay' && (has(self.selection) ? (has(self.selection.state) ? self.selection.state == 'Dismissed' : has(self.selection.dismissedBy)) : has(self.previewToken)))"
+            - fieldPath: .action
+              message: >-
+                a pause stops every replay of its queue; create it as a new DLQReplay with only
+                dlqRef, action and reason
+              reason: FieldValueForbidden
+              rule: >-
+                self.action != 'Pause' || !(has(self.selection) || has(self.target) ||
+                has(self.edit) || has(self.previewToken))
             - message: >-
                 previewToken, selection, target or edit is null, as when a template leaves it
                 empty; give it a value or leave it out
@@ -1057,6 +1067,17 @@ spec:
               observedGeneration: -1
             description: The preview, progress and result of the replay.
             properties:
+              allowedPauses:
+                description: >-
+                  UIDs of the pauses that spec.allow overrode when the replay started. Any other
+                  holds it.
+                items:
+                  maxLength: 64
+                  type: string
+                maxItems: 100
+                minItems: 1
+                type: array
+                x-kubernetes-list-type: atomic
               approval:
                 description: Set once the replay has been started, if its queue requires an approval for it.
                 properties:
@@ -1340,6 +1361,29 @@ spec:
                 required:
                 - limit
                 - messagesPerSecond
+                type: object
+                x-kubernetes-map-type: atomic
+              pause:
+                description: The pause of the queue that holds this replay.
+                properties:
+                  by:
+                    description: The user who created it, if that is known.
+                    maxLength: 256
+                    type: string
+                  name:
+                    description: Name of that DLQReplay.
+                    maxLength: 253
+                    type: string
+                  reason:
+                    description: Its spec.reason.
+                    maxLength: 1024
+                    type: string
+                  since:
+                    description: When it was created.
+                    format: date-time
+                    type: string
+                required:
+                - name
                 type: object
                 x-kubernetes-map-type: atomic
               preview:

@@ -1,6 +1,6 @@
 ---
 # Source: redrive/templates/asker.yaml
-# Records which user started a replay, wrote its edit or created a query, overwriting any annotation that the request carries.
+# Records which user started, suspended or canceled a replay, wrote its edit or created a query, overwriting any annotation that the request carries.
 apiVersion: admissionregistration.k8s.io/v1
 kind: MutatingAdmissionPolicy
 metadata:
@@ -66,6 +66,18 @@ spec:
         oldObject != null ? [] :
         (has(object.metadata.annotations) ? [] : [JSONPatch{op: "add", path: "/metadata/annotations", value: {}}])
         + [JSONPatch{op: "add", path: "/metadata/annotations/" + jsonpatch.escapeKey(variables.mark), value: variables.isQuery ? request.userInfo.username : "true"}]
+  - patchType: JSONPatch
+    jsonPatch:
+      expression: |
+        oldObject == null || variables.isQuery || !object.spec.?cancel.orValue(false) || oldObject.spec.?cancel.orValue(false) ? [] :
+        (has(object.metadata.annotations) ? [] : [JSONPatch{op: "add", path: "/metadata/annotations", value: {}}])
+        + [JSONPatch{op: "add", path: "/metadata/annotations/" + jsonpatch.escapeKey("redrive.dev/canceled-by"), value: request.userInfo.username}]
+  - patchType: JSONPatch
+    jsonPatch:
+      expression: |
+        oldObject == null || variables.isQuery || !object.spec.?suspend.orValue(false) || oldObject.spec.?suspend.orValue(false) ? [] :
+        (has(object.metadata.annotations) ? [] : [JSONPatch{op: "add", path: "/metadata/annotations", value: {}}])
+        + [JSONPatch{op: "add", path: "/metadata/annotations/" + jsonpatch.escapeKey("redrive.dev/suspended-by"), value: request.userInfo.username}]
   - patchType: JSONPatch
     jsonPatch:
       expression: |

@@ -188,7 +188,7 @@ rules:
   verbs: [read]
 ---
 # Source: redrive/templates/policies.yaml
-# Checks who may preview, edit, and replay to which topic. DELETE is not checked, because deleting a namespace would then hang.
+# Checks who may preview, edit, and replay to which topic.
 apiVersion: admissionregistration.k8s.io/v1
 kind: ValidatingAdmissionPolicy
 metadata:
@@ -245,7 +245,7 @@ spec:
     messageExpression: "request.userInfo.username + ' may not preview: the verb preview on ' + variables.resource + '/' + object.spec.dlqRef.name + ' (redrive.dev) is not granted'"
     reason: Forbidden
   - expression: "!variables.changed || variables.action == 'Preview' || variables.dlq.check('replay').allowed()"
-    messageExpression: "request.userInfo.username + ' may not replay or dismiss: the verb replay on ' + variables.resource + '/' + object.spec.dlqRef.name + ' (redrive.dev) is not granted'"
+    messageExpression: "request.userInfo.username + (variables.action == 'Pause' ? ' may not pause or resume' : ' may not replay or dismiss') + ': the verb replay on ' + variables.resource + '/' + object.spec.dlqRef.name + ' (redrive.dev) is not granted'"
     reason: Forbidden
   - expression: "!variables.changed || !variables.sendsEdit || variables.dlq.check('edit').allowed()"
     messageExpression: "request.userInfo.username + ' may not send edited messages: the verb edit on ' + variables.resource + '/' + object.spec.dlqRef.name + ' (redrive.dev) is not granted'"
@@ -259,6 +259,66 @@ spec:
   - expression: "!variables.changed || variables.action != 'Replay' || !variables.quotes || variables.topics.check('publish').allowed()"
     messageExpression: "request.userInfo.username + ' may not replay by the token of another DLQReplay, whose target cannot be checked here: the verb publish on all targettopics (redrive.dev) is not granted; change the action of the previewed DLQReplay itself, or add selection: {} to restore one that has run'"
     reason: Forbidden
+---
+# Source: redrive/templates/policies.yaml
+# Deleting a DLQReplay stops a replay, ends a pause or removes its record, so only a preview may be deleted without the verb replay.
+apiVersion: admissionregistration.k8s.io/v1
+kind: ValidatingAdmissionPolicy
+metadata:
+  name: redrive-replay-deletions
+  labels:
+    app.kubernetes.io/name: redrive
+spec:
+  failurePolicy: Fail
+  matchConstraints:
+    matchPolicy: Equivalent
+    namespaceSelector: {}
+    objectSelector: {}
+    resourceRules:
+    - apiGroups: [redrive.dev]
+      apiVersions: ["*"]
+      resources: [dlqreplays]
+      operations: [DELETE]
+      scope: "*"
+  variables:
+  - name: resource
+    expression: "oldObject.spec.dlqRef.?kind.orValue('ShareGroupDLQ') == 'ConsumerGroupDLQ' ? 'consumergroupdlqs' : 'sharegroupdlqs'"
+  # Kubernetes' own controllers lack the verb, and a namespace would otherwise never finish deleting.
+  - name: isCleanup
+    expression: >-
+      request.userInfo.username == 'system:kube-controller-manager' || request.userInfo.username.startsWith('system:serviceaccount:kube-system:')
+      || (namespaceObject != null && has(namespaceObject.metadata.deletionTimestamp))
+  validations:
+  - expression: "oldObject.spec.?action.orValue('Preview') == 'Preview' || variables.isCleanup || authorizer.group('redrive.dev').resource(variables.resource).namespace(request.namespace).name(oldObject.spec.dlqRef.name).check('replay').allowed()"
+    messageExpression: "request.userInfo.username + ' may delete only previews: the verb replay on ' + variables.resource + '/' + oldObject.spec.dlqRef.name + ' (redrive.dev) is not granted'"
+    reason: Forbidden
+---
+# Source: redrive/templates/policies.yaml
+# This only warns, because a refusal would block a sync from Git and the deletion of a namespace.
+apiVersion: admissionregistration.k8s.io/v1
+kind: ValidatingAdmissionPolicy
+metadata:
+  name: redrive-open-messages
+  labels:
+    app.kubernetes.io/name: redrive
+spec:
+  failurePolicy: Fail
+  matchConstraints:
+    matchPolicy: Equivalent
+    namespaceSelector: {}
+    objectSelector: {}
+    resourceRules:
+    - apiGroups: [redrive.dev]
+      apiVersions: ["*"]
+      resources: [sharegroupdlqs, consumergroupdlqs]
+      operations: [DELETE]
+      scope: "*"
+  variables:
+  - name: open
+    expression: "oldObject.?status.?backlog.?notReplayed.orValue(0)"
+  validations:
+  - expression: "variables.open == 0"
+    messageExpression: "oldObject.metadata.name + ' is deleted with ' + string(variables.open) + (variables.open == 1 ? ' open message' : ' open messages') + ', which nothing will replay or alert on'"
 ---
 # Source: redrive/templates/policies.yaml
 # Checks who may read message contents. A query is immutable, so only its creation is checked.
@@ -470,6 +530,28 @@ metadata:
 spec:
   policyName: redrive-replays
   validationActions: [Deny]
+---
+# Source: redrive/templates/policies.yaml
+apiVersion: admissionregistration.k8s.io/v1
+kind: ValidatingAdmissionPolicyBinding
+metadata:
+  name: redrive-replay-deletions
+  labels:
+    app.kubernetes.io/name: redrive
+spec:
+  policyName: redrive-replay-deletions
+  validationActions: [Deny]
+---
+# Source: redrive/templates/policies.yaml
+apiVersion: admissionregistration.k8s.io/v1
+kind: ValidatingAdmissionPolicyBinding
+metadata:
+  name: redrive-open-messages
+  labels:
+    app.kubernetes.io/name: redrive
+spec:
+  policyName: redrive-open-messages
+  validationActions: [Warn]
 ---
 # Source: redrive/templates/policies.yaml
 apiVersion: admissionregistration.k8s.io/v1

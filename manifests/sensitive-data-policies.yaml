@@ -29,6 +29,10 @@ spec:
     expression: "dyn(object).metadata.?annotations[?'redrive.dev/approved-by'].orValue('')"
   - name: approverBefore
     expression: "oldObject == null ? '' : dyn(oldObject).metadata.?annotations[?'redrive.dev/approved-by'].orValue('')"
+  - name: cancel
+    expression: "dyn(object).metadata.?annotations[?'redrive.dev/canceled-by'].orValue('')"
+  - name: cancelBefore
+    expression: "oldObject == null ? '' : dyn(oldObject).metadata.?annotations[?'redrive.dev/canceled-by'].orValue('')"
   - name: declineReason
     expression: "dyn(object).metadata.?annotations[?'redrive.dev/decline-reason'].orValue('')"
   - name: declineReasonBefore
@@ -49,6 +53,10 @@ spec:
     expression: "dyn(object).metadata.?annotations[?'redrive.dev/replay-requested-by'].orValue('')"
   - name: starterBefore
     expression: "oldObject == null ? '' : dyn(oldObject).metadata.?annotations[?'redrive.dev/replay-requested-by'].orValue('')"
+  - name: suspend
+    expression: "dyn(object).metadata.?annotations[?'redrive.dev/suspended-by'].orValue('')"
+  - name: suspendBefore
+    expression: "oldObject == null ? '' : dyn(oldObject).metadata.?annotations[?'redrive.dev/suspended-by'].orValue('')"
   - name: verifies
     expression: "dyn(object).metadata.?annotations[?'redrive.dev/verify-names'].orValue('')"
   - name: verifiesBefore
@@ -89,6 +97,16 @@ spec:
     reason: Forbidden
   - expression: "variables.verifies == '' || variables.editor == variables.editorBefore || (oldObject == null && variables.editor == variables.user)"
     message: "the annotation redrive.dev/edited-by must name the user who creates the DLQReplay, and cannot change; leave it out of a copied DLQReplay"
+    reason: Forbidden
+  - expression: >-
+      oldObject == null || variables.cancel in ['', variables.cancelBefore] || (variables.cancel == variables.user
+      && dyn(object).spec.?cancel.orValue(false) && !dyn(oldObject).spec.?cancel.orValue(false))
+    message: "the annotation redrive.dev/canceled-by must name the user who sets cancel, in the same request"
+    reason: Forbidden
+  - expression: >-
+      oldObject == null || variables.suspend in ['', variables.suspendBefore] || (variables.suspend == variables.user
+      && dyn(object).spec.?suspend.orValue(false) && !dyn(oldObject).spec.?suspend.orValue(false))
+    message: "the annotation redrive.dev/suspended-by must name the user who sets suspend, in the same request"
     reason: Forbidden
   - expression: "(!variables.unmasks && variables.reader == variables.readerBefore) || (oldObject == null && variables.reader == variables.user)"
     message: "the annotation redrive.dev/queried-by must name the user who creates the DLQQuery, and spec.unmask requires it"

@@ -2,7 +2,7 @@
 
 use super::index::{Index, Indexed};
 use super::queue_cache::QueueKey;
-use crate::api::DLQReplay;
+use crate::api::{Action, DLQReplay, Pause};
 use kube::ResourceExt;
 use kube::core::DeserializeGuard;
 use parking_lot::Mutex;
@@ -13,7 +13,10 @@ type Guarded = DeserializeGuard<DLQReplay>;
 #[derive(Clone, PartialEq, Eq, Hash)]
 pub enum ReplayKey {
     Uid(String),
+    /// The queue's DLQReplays other than its pauses.
     Queue(QueueKey),
+    /// The queue's pauses that are in effect.
+    Pause(QueueKey),
     /// A preview that the object has taken itself.
     Preview {
         namespace: String,
@@ -27,6 +30,14 @@ impl Indexed for Guarded {
     fn keys(&self) -> Vec<ReplayKey> {
         let mut keys = Vec::from_iter(self.uid().map(ReplayKey::Uid));
         let Ok(replay) = &self.0 else { return keys };
+        if replay.spec.action == Action::Pause {
+            keys.extend(
+                replay
+                    .as_pause()
+                    .map(|_| ReplayKey::Pause(queue_of(replay))),
+            );
+            return keys;
+        }
         keys.push(ReplayKey::Queue(queue_of(replay)));
         if let Some(preview) = replay.status.as_ref().and_then(|it| it.preview.as_ref())
             && preview.quotes.is_none()
@@ -75,9 +86,28 @@ impl ReplayCache {
         self.index().find(&[ReplayKey::Queue(queue)])
     }
 
+    /// Returns the queue's newest pause.
+    pub fn pause(&self, queue: QueueKey) -> Option<Pause> {
+        newest(self.read(ReplayKey::Pause(queue), DLQReplay::as_pause))
+    }
+
+    /// Returns the newest pause that keeps the replay from sending.
+    pub fn pause_holding(&self, replay: &DLQReplay) -> Option<Pause> {
+        let if_holding = |pause: &DLQReplay| pause.as_pause().filter(|_| replay.is_held_by(pause));
+        newest(self.read(ReplayKey::Pause(queue_of(replay)), if_holding))
+    }
+
+    pub fn pause_uids(&self, queue: QueueKey) -> Vec<String> {
+        self.read(ReplayKey::Pause(queue), DLQReplay::uid)
+    }
+
     /// Whether any DLQReplay of the queue satisfies `predicate`.
     pub fn any_of_queue(&self, queue: QueueKey, predicate: impl Fn(&DLQReplay) -> bool) -> bool {
         let replays = self.of_queue(queue);
         replays.iter().flat_map(|replay| &replay.0).any(predicate)
     }
+}
+
+fn newest(pauses: Vec<Pause>) -> Option<Pause> {
+    pauses.into_iter().max_by_key(|pause| pause.since.clone())
 }

@@ -12,6 +12,7 @@ use serde_json::{Value, json};
 const NAMESPACE: &str = "permissions";
 const IMAGE: &str = "--set=image.repository=redrive";
 const OPERATOR: &str = "system:serviceaccount:permissions:rbac-redrive";
+const GARBAGE_COLLECTOR: &str = "system:serviceaccount:kube-system:generic-garbage-collector";
 
 const NEEDS_PREVIEW: &str = "the verb preview on sharegroupdlqs/orders";
 const NEEDS_REPLAY: &str = "the verb replay on";
@@ -242,6 +243,7 @@ async fn policies_enforce_permissions_and_record_the_requester() {
     check_updating_a_replay(&fixture).await;
     check_resuming_with_a_quoted_token(&fixture).await;
     check_edits(&fixture).await;
+    check_pauses(&fixture).await;
     check_secret_references(&fixture).await;
     check_payload_references(&fixture).await;
     check_auto_replay(&fixture).await;
@@ -464,6 +466,43 @@ async fn check_edits(fixture: &RbacFixture) {
         ),
         (Ok("previewer"), "editor")
     );
+}
+
+async fn check_pauses(fixture: &RbacFixture) {
+    let pause = async |user| {
+        let spec = json!({"action": "Pause"});
+        fixture.create_replay(user, "pause", spec, json!({})).await
+    };
+    assert_denied("pause", pause("previewer").await, NEEDS_REPLAY);
+    assert_allowed("pause", pause("scratch-replayer").await);
+
+    let delete = async |user, name| {
+        let arguments = ["delete", "dlqreplay", name, "--dry-run=server"];
+        fixture.kubectl_as(user, &arguments).await
+    };
+    let preview = fixture.create_replay("previewer", "unused", json!({}), json!({}));
+    assert_allowed("preview", preview.await);
+    assert_allowed("delete a preview", delete("previewer", "unused").await);
+    assert_denied("delete", delete("previewer", "pause").await, NEEDS_REPLAY);
+    for user in ["replayer", OPERATOR, GARBAGE_COLLECTOR] {
+        assert_allowed(user, delete(user, "pause").await);
+    }
+
+    let forged = json!({"annotations": {"redrive.dev/canceled-by": "editor"}});
+    let patch = async |user, patch| fixture.patch_replay(user, "pause", patch).await;
+    let early = patch("previewer", json!({"metadata": forged})).await;
+    assert_denied("forge", early, "must name the user who sets cancel");
+    let resume = json!({"metadata": forged, "spec": {"cancel": true}});
+    assert_denied(
+        "resume",
+        patch("previewer", resume.clone()).await,
+        NEEDS_REPLAY,
+    );
+    assert_allowed("resume", patch("replayer", resume).await);
+    let path = r"jsonpath={.metadata.annotations.redrive\.dev/canceled-by}";
+    let arguments = ["get", "dlqreplay", "pause", "-o", path];
+    let recorded = fixture.kubectl_as("basic", &arguments).await;
+    assert_eq!(recorded.as_deref(), Ok("replayer"));
 }
 
 async fn check_secret_references(fixture: &RbacFixture) {

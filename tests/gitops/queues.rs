@@ -14,6 +14,7 @@ under_both_tools!(
     advice_changes_the_manifest,
     suspension_survives_a_sync_and_reports_a_loss,
     suspended_queue_holds_back_no_release,
+    pause_survives_a_sync,
 );
 
 /// Runs the command of the guide to automatic replay that has this patch.
@@ -55,6 +56,25 @@ async fn rename_keeps_the_open_messages_of_a_queue_with_delete(tool: Tool) {
     project.until_gone(&format!("sgdlq/{old}")).await;
     let exists = || project.has_dead_letter_topic();
     until("the topic to be deleted", exists, |exists| !exists).await;
+}
+
+async fn pause_survives_a_sync(tool: Tool) {
+    let project = Project::with_queue(tool, "pause", json!({"autoReplay": {}})).await;
+    let name = project.name();
+    project.user.run(&format!("pause {name}"), 0).await;
+
+    let changed = json!({"autoReplay": {"maxAttempts": 7}});
+    project.write("queues/queue", &project.queue(name, changed));
+    project.commit().await;
+    let queue = async || project.get(&format!("sgdlq/{name}")).await;
+    until("the new spec", queue, |queue| {
+        queue["spec"]["autoReplay"]["maxAttempts"] == 7
+            && queue["status"]["observedGeneration"] == queue["metadata"]["generation"]
+    })
+    .await;
+    project.resync("queues").await;
+    assert_eq!(queue().await["status"]["autoReplay"]["state"], "Paused");
+    project.user.run(&format!("resume {name}"), 0).await;
 }
 
 async fn patched_field_is_noticed_and_freed(tool: Tool) {

@@ -65,6 +65,13 @@ async fn roles_limit_commands_and_denials_name_the_missing_role() {
         &["may not reserve messages"],
     );
 
+    scenario.until_open("kr-roles", 3).await;
+    let deletion = "kubectl delete sgdlq kr-roles --dry-run=server";
+    assert_contains(
+        &user.shell(deletion, 0).await,
+        &["Warning", "3 open messages"],
+    );
+
     user.expect_output("--as nobody", 1, &["not allowed to list"])
         .await;
     for command in ["", "show kr-roles"] {
@@ -124,6 +131,24 @@ async fn roles_limit_commands_and_denials_name_the_missing_role() {
         &["Done: 3 processed."],
     )
     .await;
+
+    user.expect_output("pause kr-roles --as previewer", 1, &["redrive-replayer"])
+        .await;
+    user.run("pause kr-roles --as replayer", 0).await;
+    user.expect_output("resume kr-roles --as previewer", 1, &["redrive-replayer"])
+        .await;
+    let denied = user
+        .shell("kubectl delete dlqreplay --all --as previewer", 1)
+        .await;
+    assert_eq!(
+        denied.matches("may delete only previews").count(),
+        2,
+        "{denied}"
+    );
+    user.expect_output("resume kr-roles --as replayer", 0, &["paused by replayer"])
+        .await;
+    user.shell("kubectl delete dlqreplay --all --as replayer", 0)
+        .await;
 }
 
 /// Writes a second kubeconfig whose user authenticates through an exec plugin that prints the file

@@ -7,7 +7,7 @@ mod prompts;
 
 use super::user::{User, assert_contains, suggested_command};
 use crate::support::{
-    Cluster, Scenario, ScenarioOptions, accept, accept_except, base64, message, reason, until,
+    Cluster, Scenario, ScenarioOptions, accept, accept_except, base64, message, until,
 };
 use redrive::api::{AutoReplayState as State, AutoReplayStatus, conditions};
 use redrive::kafka::admin::Admin;
@@ -44,40 +44,6 @@ async fn apply_policy(scenario: &Scenario, policy: Value) {
         .apply_dlq(json!({"autoReplay": policy, "groupConfig": {"share.delivery.count.limit": 2}}))
         .await;
     scenario.until_dlq("Ready", "True").await;
-}
-
-#[tokio::test]
-async fn pausing_a_run_offers_to_suspend_the_queue() {
-    let (scenario, user) = set_up("kr-auto-paused").await;
-    let selection = json!({"causes": ["Rejected"]});
-    let policy = json!({"delay": "1s", "messagesPerSecond": 1, "selection": selection});
-    apply_policy(&scenario, policy).await;
-    scenario.clients.produce(&scenario.name, 300, 2).await;
-    scenario.reject_until(300).await;
-    scenario.start_consumer(accept()).await;
-
-    // An early run may have selected only the first few failures.
-    let long_run = async || {
-        let runs = scenario.replays().list(&Default::default()).await;
-        runs.expect("the replays").into_iter().find(|run| {
-            let progress = run.status.as_ref().and_then(|it| it.progress.as_ref());
-            progress.is_some_and(|progress| progress.sent > 0 && progress.remaining > 60)
-                && run
-                    .status
-                    .as_ref()
-                    .is_some_and(|it| reason(it) == "Sending")
-        })
-    };
-    until("a long run", long_run, Option::is_some).await;
-
-    let output = user.run("pause kr-auto-paused", 0).await;
-    assert_contains(&output, &["is paused", "Automatic replay is still on"]);
-    let suspend = output.lines().find(|line| line.contains(" patch "));
-    user.shell(suspend.expect("a command"), 0).await;
-    until_status(&scenario, "the suspension", |status| {
-        status.state == State::Suspended
-    })
-    .await;
 }
 
 #[tokio::test]

@@ -232,9 +232,8 @@ async fn canceled_while_automatic_replay_is_on() {
     let (dashboard, path) = (Dashboard::local(name).await, format!("/replays/{name}/try"));
     assert_contains(&dashboard.page(&path).await, &[WARNING]);
 
-    let suspend = output.lines().find(|line| line.contains(" patch "));
-    user.shell(suspend.expect("a command"), 0).await;
-    until("the suspension", state, |state| state == "Suspended").await;
+    user.run(suggested_command(&output, "pause"), 0).await;
+    until("the pause", state, |state| state == "Paused").await;
     assert!(!dashboard.page(&path).await.contains(WARNING));
 }
 

@@ -22,6 +22,7 @@ mod install;
 pub mod manual;
 mod masking;
 mod new_ids;
+mod pausing;
 mod reopening;
 mod replay_topic;
 mod replaying;

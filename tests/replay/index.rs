@@ -98,6 +98,7 @@ async fn preview(queue: &Queue, backlogs: &Backlogs, selection: &Value) -> Value
         earlier: None,
         replaces_earlier: false,
         running_replay: None,
+        pause: None,
         is_automatic: false,
     };
     let Preview {

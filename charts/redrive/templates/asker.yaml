@@ -12,7 +12,7 @@
   {{- $metadata = include "redrive.plainMetadataWith" (list . (dict "app.kubernetes.io/managed-by" "Helm") (merge $hook $owner)) }}
 {{- end }}
 {{- if and .Values.policies.enabled (.Capabilities.APIVersions.Has (print $api "/MutatingAdmissionPolicy")) }}
-# Records which user started a replay, wrote its edit or created a query, overwriting any annotation that the request carries.
+# Records which user started, suspended or canceled a replay, wrote its edit or created a query, overwriting any annotation that the request carries.
 apiVersion: {{ $api }}
 kind: MutatingAdmissionPolicy
 metadata:
@@ -77,6 +77,14 @@ spec:
         oldObject != null ? [] :
         (has(object.metadata.annotations) ? [] : [JSONPatch{op: "add", path: "/metadata/annotations", value: {}}])
         + [JSONPatch{op: "add", path: "/metadata/annotations/" + jsonpatch.escapeKey(variables.mark), value: variables.isQuery ? request.userInfo.username : "true"}]
+  {{- range $field, $annotation := dict "cancel" "canceled-by" "suspend" "suspended-by" }}
+  - patchType: JSONPatch
+    jsonPatch:
+      expression: |
+        oldObject == null || variables.isQuery || !object.spec.?{{ $field }}.orValue(false) || oldObject.spec.?{{ $field }}.orValue(false) ? [] :
+        (has(object.metadata.annotations) ? [] : [JSONPatch{op: "add", path: "/metadata/annotations", value: {}}])
+        + [JSONPatch{op: "add", path: "/metadata/annotations/" + jsonpatch.escapeKey("redrive.dev/{{ $annotation }}"), value: request.userInfo.username}]
+  {{- end }}
   - patchType: JSONPatch
     jsonPatch:
       expression: |

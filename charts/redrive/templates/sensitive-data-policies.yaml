@@ -21,7 +21,7 @@ spec:
       operations: [CREATE, UPDATE]
       scope: "*"
   variables:
-  {{- range $variable, $annotation := dict "verifies" "verify-names" "starter" "replay-requested-by" "editor" "edited-by" "approver" "approved-by" "approvalId" "approval-id" "decliner" "declined-by" "declineReason" "decline-reason" "reader" "queried-by" }}
+  {{- range $variable, $annotation := dict "verifies" "verify-names" "starter" "replay-requested-by" "editor" "edited-by" "approver" "approved-by" "approvalId" "approval-id" "decliner" "declined-by" "declineReason" "decline-reason" "reader" "queried-by" "cancel" "canceled-by" "suspend" "suspended-by" }}
   - name: {{ $variable }}
     expression: "dyn(object).metadata.?annotations[?'redrive.dev/{{ $annotation }}'].orValue('')"
   - name: {{ $variable }}Before
@@ -64,6 +64,13 @@ spec:
   - expression: "variables.verifies == '' || variables.editor == variables.editorBefore || (oldObject == null && variables.editor == variables.user)"
     message: "the annotation redrive.dev/edited-by must name the user who creates the DLQReplay, and cannot change; leave it out of a copied DLQReplay"
     reason: Forbidden
+  {{- range $field, $annotation := dict "cancel" "canceled-by" "suspend" "suspended-by" }}
+  - expression: >-
+      oldObject == null || variables.{{ $field }} in ['', variables.{{ $field }}Before] || (variables.{{ $field }} == variables.user
+      && dyn(object).spec.?{{ $field }}.orValue(false) && !dyn(oldObject).spec.?{{ $field }}.orValue(false))
+    message: "the annotation redrive.dev/{{ $annotation }} must name the user who sets {{ $field }}, in the same request"
+    reason: Forbidden
+  {{- end }}
   - expression: "(!variables.unmasks && variables.reader == variables.readerBefore) || (oldObject == null && variables.reader == variables.user)"
     message: "the annotation redrive.dev/queried-by must name the user who creates the DLQQuery, and spec.unmask requires it"
     reason: Forbidden

@@ -90,6 +90,8 @@ pub struct Queue {
     /// Whether a DLQReplay reports sent or dismissed messages, so that an empty ledger means data
     /// loss. Only the replay controller knows this.
     pub expects_ledger_entries: bool,
+    /// The pause in effect. The status may trail it, so only the replay controller sets this too.
+    pub pause: Option<Arc<crate::api::Pause>>,
 }
 
 impl Queue {
@@ -145,6 +147,7 @@ impl Queue {
             recorded_ledger_id: broker.and_then(|broker| broker.ledger_topic_id.clone()),
             accepted_ledger_id: dlq.annotation(ACCEPT_LEDGER).map(str::to_owned),
             expects_ledger_entries: false,
+            pause: None,
         };
         Some(queue.with_latest_samples())
     }

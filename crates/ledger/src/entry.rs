@@ -510,6 +510,9 @@ pub struct End {
     /// were processed.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub saw_all_failures: bool,
+    /// The user who canceled the replay, if that is known.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub canceled_by: Option<String>,
     pub at: i64,
 }
 

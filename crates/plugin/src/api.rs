@@ -21,6 +21,7 @@ mod live;
 mod lookup;
 pub mod new_queues;
 mod overtaken;
+mod pause;
 mod permissions;
 mod query;
 mod query_cleanup;

@@ -261,10 +261,14 @@ pub enum Command {
     Reopen(ReopenArgs),
     /// Show a replay's progress or result
     Status(StatusArgs),
-    /// Pause a replay
-    Pause(ReplayArg),
-    /// Resume a paused replay
-    Resume(ReplayArg),
+    /// Stop a queue's running, automatic and new replays, until you resume
+    Pause(PauseArgs),
+    /// End a pause
+    Resume {
+        /// Name of the queue, or of a replay that was paused alone
+        #[arg(value_name = "QUEUE", value_parser = TypedName::parse)]
+        name: TypedName,
+    },
     /// Change a replay's rate limit
     #[command(alias = "pace")]
     Rate {
@@ -276,7 +280,7 @@ pub enum Command {
     },
     /// Cancel a replay; messages already sent are not recalled
     Cancel(ReplayArg),
-    /// Show the history of replays, dismissals and reopenings
+    /// Show the history of replays, dismissals, reopenings and pauses
     Log {
         /// Name of the queue [default: all queues]
         #[arg(value_parser = TypedName::parse)]
@@ -316,6 +320,16 @@ pub struct QueueArg {
     /// Name of the queue; sgdlq/NAME or cgdlq/NAME if both kinds have that name
     #[arg(value_name = "QUEUE", value_parser = TypedName::parse)]
     pub name: TypedName,
+}
+
+#[derive(Args)]
+pub struct PauseArgs {
+    /// Name of the queue, or of a replay to pause alone
+    #[arg(value_name = "QUEUE", value_parser = TypedName::parse)]
+    pub name: TypedName,
+    /// Reason to show to your colleagues; with it, the whole queue is paused
+    #[arg(long, value_name = "TEXT")]
+    pub reason: Option<String>,
 }
 
 #[derive(Args)]

@@ -24,6 +24,7 @@ mod message;
 mod messages;
 mod output;
 mod page;
+mod pause;
 mod preview;
 mod previewing;
 mod progress;
@@ -93,7 +94,7 @@ impl Exit {
 }
 
 fn is_resuming_or_canceling(replay: &DLQReplay) -> bool {
-    replay.spec.cancel || (status::is_running(replay) && !replay.spec.suspend)
+    replay.spec.cancel || (status::is_running(replay) && !replay.is_paused())
 }
 
 /// The state shared by all commands that use a cluster.
@@ -181,8 +182,8 @@ async fn run_in(session: &Session, command: Command) -> Result<Exit, Failure> {
         Command::Dismiss(args) => replay::dismiss(session, &args).await,
         Command::Reopen(args) => replay::reopen(session, &args).await,
         Command::Status(args) => follow::status(session, &args).await,
-        Command::Pause(replay) => control::control(session, &replay.name, Control::Pause).await,
-        Command::Resume(replay) => control::control(session, &replay.name, Control::Resume).await,
+        Command::Pause(args) => Box::pin(pause::pause(session, &args)).await,
+        Command::Resume { name } => Box::pin(pause::resume(session, &name)).await,
         Command::Rate { replay, per_second } => {
             control::control(session, &replay.name, Control::Rate(per_second)).await
         }

@@ -4,6 +4,7 @@ pub mod auto_replay;
 pub mod observe;
 pub mod plan;
 pub mod replay_topic;
+pub mod stages;
 pub mod status;
 
 use std::time::Duration;

@@ -9,6 +9,7 @@ mod cleanup;
 mod continued;
 mod limits;
 mod orphans;
+mod pausing;
 mod post_run;
 mod previewing;
 pub(super) mod recovery;
@@ -204,6 +205,9 @@ impl Reconciler for ReplayController {
         self.cancels.notify();
 
         let Ok(replay) = &guarded.0 else { return };
+        if replay.spec.action == ReplayAction::Pause {
+            return self.forward_pause(replay);
+        }
         let queue = queue_of(replay);
         self.orphan_watches.wake(&queue);
         let concerns_queue = match event {
@@ -302,6 +306,9 @@ impl ReplayController {
         }
         if self.is_stale(object) {
             return Ok(Action::requeue(SHORT_REQUEUE));
+        }
+        if object.spec.action == ReplayAction::Pause {
+            return self.reconcile_pause(object).await;
         }
         if !watch::is_active(object)
             && !watch::awaits_late_returns(object, redrive_core::time::now())
@@ -537,6 +544,7 @@ impl ReplayController {
         let queue = Queue::resolve(dlq, topic, settings, context.services())?;
         Some(Queue {
             expects_ledger_entries: self.has_sent_or_dismissed(dlq),
+            pause: context.replays.pause(QueueKey::of(dlq)).map(Arc::new),
             ..queue
         })
     }
@@ -584,7 +592,7 @@ impl ReplayController {
         message: &str,
     ) -> Result<(), ReconcileError> {
         let mut status = object.status.clone().unwrap_or_default();
-        if status.preview.is_none() {
+        if status.preview.is_none() && object.spec.action != ReplayAction::Pause {
             report::set_previewed(
                 &mut status,
                 false,
@@ -616,6 +624,7 @@ impl ReplayController {
         reason: Reason,
         cause: &str,
     ) -> Result<DLQReplay, ReconcileError> {
+        report::set_pause(&mut status, &self.context.replays, object, reason);
         let message = advice::set_outcome(
             &mut status,
             object,

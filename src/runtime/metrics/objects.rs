@@ -319,6 +319,17 @@ fn encode_queues(encoder: &mut DescriptorEncoder, queues: &[&dyn QueueResource])
         help,
         queues.iter().filter_map(|&queue| replayable(queue)),
     )?;
+    let help = "1 while a queue's replays are paused.";
+    let is_paused = |&queue: &&dyn QueueResource| {
+        let pause = &queue.queue_status()?.pause;
+        Some((queue_labels(queue), i64::from(pause.is_some())))
+    };
+    gauge(
+        encoder,
+        "queue_paused",
+        help,
+        queues.iter().filter_map(is_paused),
+    )?;
     for (name, help, type_) in CONDITION_GAUGES {
         gauge(
             encoder,

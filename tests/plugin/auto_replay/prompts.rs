@@ -76,7 +76,11 @@ async fn printed_commands_stop_and_resume(user: &User, queue: &str) {
     terminal.press(CTRL_C);
     terminal.wait_for_exit(3).await;
     let first = terminal.transcript();
-    user.run(&format!("pause {queue}"), 0).await;
+    user.run(
+        &suggested_command(&first, "cancel").replace("cancel", "pause"),
+        0,
+    )
+    .await;
 
     let second = user
         .run(&format!("replay {queue} --message 0@99 --yes --no-wait"), 0)

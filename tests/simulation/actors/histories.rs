@@ -5,6 +5,7 @@ mod cases;
 mod events;
 mod originals;
 mod packs;
+mod pauses;
 mod searches;
 mod views;
 

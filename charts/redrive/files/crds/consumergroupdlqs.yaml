@@ -51,6 +51,9 @@ spec:
     - jsonPath: .status.backlog.failureRate.percent
       name: Failing%
       type: string
+    - jsonPath: .status.auto
+      name: Auto
+      type: string
     name: v1alpha1
     schema:
       openAPIV3Schema:
@@ -1837,6 +1840,10 @@ spec:
               observedGeneration: -1
             description: The last observed state of the topic, the group and the cluster.
             properties:
+              auto:
+                description: "Whether Redrive replays by itself, for kubectl get: On, Off, Suspended, or Paused with the user and the reason."
+                maxLength: 64
+                type: string
               autoReplay:
                 description: What automatic replay is doing or waiting for. Omitted without spec.autoReplay.
                 properties:
@@ -2056,8 +2063,8 @@ spec:
                   state:
                     description: >-
                       One of Idle, Scheduled, StillFailing, BackingOff, Running, WaitingForReplay,
-                      Counting, Blocked, NoConsumer, WaitingForConsumer, ReplayPaused, QueueNotReady and
-                      Suspended.
+                      Counting, Blocked, NoConsumer, WaitingForConsumer, ReplayPaused, QueueNotReady,
+                      Paused and Suspended.
                     maxLength: 64
                     minLength: 1
                     type: string
@@ -2488,6 +2495,31 @@ spec:
                 maximum: 9007199254740991
                 minimum: -1
                 type: integer
+              pause:
+                description: >-
+                  The pause that stops the queue's replays. If there are several, this is the
+                  newest.
+                properties:
+                  by:
+                    description: The user who created it, if that is known.
+                    maxLength: 256
+                    type: string
+                  name:
+                    description: Name of that DLQReplay.
+                    maxLength: 253
+                    type: string
+                  reason:
+                    description: Its spec.reason.
+                    maxLength: 1024
+                    type: string
+                  since:
+                    description: When it was created.
+                    format: date-time
+                    type: string
+                required:
+                - name
+                type: object
+                x-kubernetes-map-type: atomic
               recording:
                 description: >-
                   Since when failures have been recorded in the topic, and the gaps in that

@@ -88,11 +88,11 @@
     description: "Recover them elsewhere or dismiss them{{ if not $labels.kind }}, and set spec.copyRecords{{ end }}: kubectl redrive show QUEUE_NAME -n QUEUE_NAMESPACE"
 
 - alert: RedriveMessagesUnconfirmed
-  # Those that automatic replay will retry don't count, unless their queue is suspended.
+  # Those that automatic replay will retry don't count, unless their queue is suspended or paused.
   expr: |-
     max by (QUEUE_LABELS) (
       redrive_unconfirmed_messages
-      - (redrive_auto_replay_unconfirmed_messages unless on (QUEUE_LABELS) redrive_queue_suspended == 1)
+      - (redrive_auto_replay_unconfirmed_messages unless on (QUEUE_LABELS) (redrive_queue_suspended == 1 or redrive_queue_paused == 1))
       or redrive_unconfirmed_messages
     ) > 0
   for: 15m
@@ -186,17 +186,17 @@
     description: "It is catching up with QUEUE_NAME, or its log in the namespace RELEASE_NAMESPACE has the error."
 
 - alert: RedriveDeadLettersWaiting
-  # Messages that are waiting for an automatic attempt don't count, unless their queue is suspended.
+  # Messages that are waiting for an automatic attempt don't count, unless their queue is suspended or paused.
   # Parked messages have their own alert.
   expr: |-
     time() - min by (QUEUE_LABELS) (
       redrive_oldest_open_timestamp_seconds
-      unless on (QUEUE_LABELS) (redrive_auto_replay_waiting_messages > 0 unless on (QUEUE_LABELS) redrive_queue_suspended == 1)
+      unless on (QUEUE_LABELS) (redrive_auto_replay_waiting_messages > 0 unless on (QUEUE_LABELS) (redrive_queue_suspended == 1 or redrive_queue_paused == 1))
       or redrive_oldest_manual_timestamp_seconds
     ) > OPEN_FOR_SECONDS
     unless on (QUEUE_LABELS) (
       redrive_parked_messages >= redrive_open_messages - redrive_auto_replay_waiting_messages
-      unless on (QUEUE_LABELS) redrive_queue_suspended == 1
+      unless on (QUEUE_LABELS) (redrive_queue_suspended == 1 or redrive_queue_paused == 1)
     )
   for: 5m
   labels: {severity: warning}

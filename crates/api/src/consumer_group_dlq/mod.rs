@@ -43,7 +43,8 @@ pub type ConsumerGroupDLQStatus = ShareGroupDLQStatus;
     printcolumn = r#"{"name": "Age", "type": "date", "jsonPath": ".metadata.creationTimestamp"}"#,
     printcolumn = r#"{"name": "Expires", "type": "string", "priority": 1, "jsonPath": ".status.backlog.expiryTime"}"#,
     printcolumn = r#"{"name": "Warning", "type": "string", "priority": 1, "jsonPath": ".status.conditions[?(@.type==\"Degraded\")].reason"}"#,
-    printcolumn = r#"{"name": "Failing%", "type": "string", "jsonPath": ".status.backlog.failureRate.percent"}"#
+    printcolumn = r#"{"name": "Failing%", "type": "string", "jsonPath": ".status.backlog.failureRate.percent"}"#,
+    printcolumn = r#"{"name": "Auto", "type": "string", "jsonPath": ".status.auto"}"#
 )]
 #[serde(rename_all = "camelCase")]
 #[schemars(transform = schema::for_kubernetes)]

@@ -471,6 +471,9 @@ pub struct ActivityEnd {
     pub message: String,
     /// Counts keyed by the field names of `status.progress`, such as `settled` and `returned`.
     pub counts: BTreeMap<String, u64>,
+    /// The user who canceled the replay or resumed the pause, if that is known.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub by: Option<String>,
 }
 
 #[derive(Serialize, Deserialize, Clone, Debug, Default, PartialEq)]

@@ -6,6 +6,7 @@ mod next_steps;
 mod nulls;
 mod operation;
 mod pace;
+mod pause;
 mod preview;
 mod problem;
 mod remedy;
@@ -23,6 +24,7 @@ pub use filter_report::*;
 pub use next_steps::*;
 pub use operation::*;
 pub use pace::*;
+pub use pause::*;
 pub use preview::*;
 pub use problem::*;
 pub use remedy::*;
@@ -138,6 +140,10 @@ use serde::{Deserialize, Serialize};
     .message("reopen undoes dismissals: it requires action: Dismiss, and selection.state: Dismissed or selection.dismissedBy")
     .field_path(".reopen")
     .reason(Reason::FieldValueForbidden))]
+#[x_kube(validation = Rule::new("self.action != 'Pause' || !(has(self.selection) || has(self.target) || has(self.edit) || has(self.previewToken))")
+    .message("a pause stops every replay of its queue; create it as a new DLQReplay with only dlqRef, action and reason")
+    .field_path(".action")
+    .reason(Reason::FieldValueForbidden))]
 pub struct DLQReplaySpec {
     /// The queue in this namespace whose dead letters are replayed.
     #[x_kube(validation = Rule::new("self == oldSelf")
@@ -147,7 +153,8 @@ pub struct DLQReplaySpec {
 
     /// Preview reports what a replay would do and changes nothing. Replay sends the messages.
     /// Dismiss marks them as handled without sending them. Can change once, from Preview to Replay
-    /// or Dismiss, which requires previewToken.
+    /// or Dismiss, which requires previewToken. Pause stops the queue's running, automatic and new
+    /// replays, until cancel is set or this DLQReplay is deleted.
     #[serde(default)]
     pub action: Action,
 
@@ -264,7 +271,7 @@ pub struct DLQReplaySpec {
     #[serde(default)]
     pub suspend: bool,
 
-    /// Stop the replay permanently. Can be set at any time and cannot be undone.
+    /// Stop the replay permanently, or end the pause. Can be set at any time and cannot be undone.
     #[serde(default)]
     #[x_kube(validation = Rule::new("self || !oldSelf")
         .message("cancel cannot be undone; create a new DLQReplay for the remaining messages")
@@ -345,6 +352,14 @@ pub enum Action {
     Preview,
     Replay,
     Dismiss,
+    Pause,
+}
+
+impl Action {
+    /// Whether the DLQReplay sends, dismisses or reopens messages.
+    pub fn handles_messages(self) -> bool {
+        matches!(self, Self::Replay | Self::Dismiss)
+    }
 }
 
 /// Where to send the messages.

@@ -107,7 +107,7 @@ pub struct Leftovers {
 impl Leftovers {
     /// Returns the counts in the replay's status, which do not reflect later replays.
     pub fn at_end(replay: &DLQReplay) -> Self {
-        if replay.spec.action == Action::Preview || !is_remainder_known(replay) {
+        if !replay.spec.action.handles_messages() || !is_remainder_known(replay) {
             return Self::default();
         }
         let returned = progress(replay).returned;
@@ -198,12 +198,15 @@ impl Advice {
             advice: Self::default(),
         };
         if reason(replay) == Some(Reason::Suspended) {
-            adviser.step(
-                NextStepType::Resume,
-                "To resume",
-                left.unsent,
-                format!("resume {}", adviser.name),
-            );
+            let is_queue_paused =
+                replay.holding_pause().is_some() || replay.spec.action == Action::Pause;
+            let paused = if is_queue_paused {
+                queue
+            } else {
+                &adviser.name
+            };
+            let command = format!("resume {paused}");
+            adviser.step(NextStepType::Resume, "To resume", left.unsent, command);
         } else if reason(replay) == Some(Reason::AwaitingApproval) {
             let command = format!("approve {}", adviser.name);
             adviser.step(
@@ -220,7 +223,7 @@ impl Advice {
                 left.unsent,
                 format!("show {queue}"),
             );
-        } else if status::is_finished(replay) && replay.spec.action != Action::Preview {
+        } else if status::is_finished(replay) && replay.spec.action.handles_messages() {
             adviser.unsettled();
             adviser.slow_step();
             adviser.late_returns();

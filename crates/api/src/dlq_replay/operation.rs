@@ -14,7 +14,8 @@ pub enum Operation {
 impl Operation {
     pub fn new(action: Action, reopens: bool) -> Self {
         match action {
-            Action::Preview => Self::Preview,
+            // Neither does anything with a message.
+            Action::Preview | Action::Pause => Self::Preview,
             Action::Replay => Self::Replay,
             Action::Dismiss if reopens => Self::Reopen,
             Action::Dismiss => Self::Dismiss,

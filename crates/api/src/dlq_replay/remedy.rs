@@ -230,8 +230,8 @@ impl Setting {
     pub fn consent_flags(spec: &DLQReplaySpec) -> String {
         let consents = [
             (
-                !spec.allow.is_empty(),
-                SpecField::Allow.to_all(spec.allow.clone()),
+                !spec.lasting_allow().is_empty(),
+                SpecField::Allow.to_all(spec.lasting_allow()),
             ),
             (
                 !spec.allow_other_readers.is_empty(),

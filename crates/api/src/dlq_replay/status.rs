@@ -46,6 +46,15 @@ pub struct DLQReplayStatus {
     #[serde(skip_serializing_if = "Option::is_none")]
     pub owner: Option<Owner>,
 
+    /// The pause of the queue that holds this replay.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub pause: Option<Box<super::Pause>>,
+
+    /// UIDs of the pauses that spec.allow overrode when the replay started. Any other holds it.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    #[schemars(length(min = 1, max = 100), inner(length(max = 64)), extend("x-kubernetes-list-type" = "atomic"))]
+    pub allowed_pauses: Vec<String>,
+
     /// What a replay would do.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub preview: Option<Preview>,

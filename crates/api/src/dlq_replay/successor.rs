@@ -139,7 +139,7 @@ pub fn has_started_after(other: &DLQReplay, replay: &DLQReplay) -> bool {
     other.metadata.uid != replay.metadata.uid
         && other.metadata.namespace == replay.metadata.namespace
         && other.spec.dlq_ref == replay.spec.dlq_ref
-        && other.spec.action != Action::Preview
+        && other.spec.action.handles_messages()
         && start_time(other) >= start_time(replay)
 }
 

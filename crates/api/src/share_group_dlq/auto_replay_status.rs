@@ -10,7 +10,7 @@ use serde::{Deserialize, Serialize};
 #[serde(rename_all = "camelCase")]
 pub struct AutoReplayStatus {
     /// One of Idle, Scheduled, StillFailing, BackingOff, Running, WaitingForReplay, Counting,
-    /// Blocked, NoConsumer, WaitingForConsumer, ReplayPaused, QueueNotReady and Suspended.
+    /// Blocked, NoConsumer, WaitingForConsumer, ReplayPaused, QueueNotReady, Paused and Suspended.
     #[schemars(with = "String", length(min = 1, max = 64))]
     pub state: AutoReplayState,
 
@@ -110,11 +110,10 @@ impl AutoReplayStatus {
     /// Whether waiting messages will not be sent until a user acts. This stays true while a blocked
     /// replay is retried.
     pub fn is_blocked(&self) -> bool {
-        use AutoReplayState::{Blocked, NoConsumer, ReplayPaused, Suspended};
+        use AutoReplayState::{Blocked, NoConsumer, ReplayPaused};
         match self.state {
             Blocked | NoConsumer | ReplayPaused => true,
-            Suspended => false,
-            _ => self.blocked_by.is_some(),
+            state => !state.is_stopped() && self.blocked_by.is_some(),
         }
     }
 }
@@ -143,12 +142,21 @@ pub enum AutoReplayState {
     /// A paused replay keeps others from starting.
     ReplayPaused,
     QueueNotReady,
+    /// A DLQReplay with `action: Pause` is in effect.
+    Paused,
     Suspended,
     /// Messages that were sent have not settled yet.
     WaitingForConsumer,
     /// A state that only a newer operator knows.
     #[serde(other)]
     Unknown,
+}
+
+impl AutoReplayState {
+    /// Whether a person has stopped automatic replay.
+    pub fn is_stopped(self) -> bool {
+        matches!(self, Self::Paused | Self::Suspended)
+    }
 }
 
 /// A message that later ones with its key wait for.

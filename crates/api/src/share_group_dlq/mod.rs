@@ -53,6 +53,7 @@ use std::collections::BTreeMap;
     printcolumn = r#"{"name": "Expires", "type": "string", "priority": 1, "jsonPath": ".status.backlog.expiryTime"}"#,
     printcolumn = r#"{"name": "Warning", "type": "string", "priority": 1, "jsonPath": ".status.conditions[?(@.type==\"Degraded\")].reason"}"#,
     printcolumn = r#"{"name": "Failing%", "type": "string", "jsonPath": ".status.backlog.failureRate.percent"}"#,
+    printcolumn = r#"{"name": "Auto", "type": "string", "jsonPath": ".status.auto"}"#,
     validation = Rule::new("has(oldSelf.spec.topic.name) || !has(self.spec.topic.name) || !has(oldSelf.status) || !has(oldSelf.status.topic) || self.spec.topic.name == oldSelf.status.topic.name")
         .message("topic.name can only be set to the name already in use (status.topic.name)")
         .field_path(".spec.topic.name")

@@ -52,6 +52,16 @@ pub struct ShareGroupDLQStatus {
     #[serde(skip_serializing_if = "Option::is_none")]
     pub recording: Option<Box<super::Recording>>,
 
+    /// Whether Redrive replays by itself, for kubectl get: On, Off, Suspended, or Paused with the
+    /// user and the reason.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    #[schemars(length(max = 64))]
+    pub auto: Option<String>,
+
+    /// The pause that stops the queue's replays. If there are several, this is the newest.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub pause: Option<Box<crate::Pause>>,
+
     /// What automatic replay is doing or waiting for. Omitted without spec.autoReplay.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub auto_replay: Option<Box<AutoReplayStatus>>,

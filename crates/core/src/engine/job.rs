@@ -26,7 +26,7 @@ use crate::queue::handle::QueueHandle;
 use crate::queue::settlement::CommitRule;
 use crate::time::Millis;
 use std::collections::{BTreeMap, BTreeSet};
-use std::sync::Arc;
+use std::sync::{Arc, OnceLock};
 
 pub struct Job {
     pub queue: QueueHandle,
@@ -56,6 +56,8 @@ pub struct Job {
     /// Whether an earlier owner reported the replay as cancelled and stopped before it learned the
     /// outcome of its last batch.
     pub is_cancelled: bool,
+    /// The controller sets this before it requests the cancel.
+    pub canceled_by: Arc<OnceLock<String>>,
     /// Whether a new owner may resume the replay after an interruption.
     pub resume_on_interruption: bool,
     /// Whether the spec has a preview token, which pins the exact set of messages.

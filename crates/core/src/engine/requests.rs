@@ -34,9 +34,10 @@ impl Requests {
     }
 }
 
-pub fn from_spec(spec: &DLQReplaySpec, dlq: DlqState) -> Requests {
+/// `is_held` says whether a pause of the queue holds the replay.
+pub fn from_spec(spec: &DLQReplaySpec, dlq: DlqState, is_held: bool) -> Requests {
     Requests {
-        suspend: spec.suspend,
+        suspend: spec.suspend || is_held,
         cancel: spec.cancel,
         per_second: u64::from(spec.messages_per_second.unsigned_abs()),
         dlq,

@@ -123,12 +123,14 @@ fn row(replay: &StartedReplay) -> Activity {
                  reason,
                  message,
                  counts,
+                 canceled_by,
                  ..
              }| ActivityEnd {
                 at: time(at),
                 reason,
                 message,
                 counts,
+                by: canceled_by,
             },
         ),
     }

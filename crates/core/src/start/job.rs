@@ -339,6 +339,7 @@ async fn job(
         start,
         is_started: inputs.is_resumed,
         is_cancelled: inputs.is_cancelled,
+        canceled_by: Arc::default(),
         skip_unsendable: spec.on_unsendable == OnUnsendable::Skip,
         resume_on_interruption: spec.on_interruption == OnInterruption::Resume,
         has_preview_token: spec.preview_token.is_some(),

@@ -292,6 +292,7 @@ impl PreviewScan<'_> {
             earlier,
             replaces_earlier: matches!(self.purpose, Purpose::Refresh(_)),
             running_replay: self.running_replay,
+            pause: queue.pause.as_deref(),
             is_automatic: self.is_automatic,
         };
         let mut planned = plan::plan(&input, &observed)?;

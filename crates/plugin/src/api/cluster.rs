@@ -306,7 +306,8 @@ impl Cluster {
         let prefix: String = queue.chars().take(50).collect();
         object
             .labels_mut()
-            .insert(redrive_api::EXCLUDE_FROM_BACKUP.into(), "true".into());
+            .entry(redrive_api::EXCLUDE_FROM_BACKUP.into())
+            .or_insert("true".into());
         object.meta_mut().name = None;
         object.meta_mut().generate_name = Some(format!("{}-", prefix.trim_end_matches('.')));
         let params = PostParams {

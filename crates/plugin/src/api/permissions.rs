@@ -18,6 +18,8 @@ pub enum Permission<'a> {
     Preview,
     /// Dismiss or reopen.
     Dismiss,
+    /// Pause or resume a queue.
+    Pause,
     /// Replay to the source topics or the queue's replay topic.
     Replay,
     /// Send edited messages. The replay needs its own permission too.
@@ -40,6 +42,7 @@ impl<'a> Permission<'a> {
         ) {
             (Action::Preview, _) => Self::Preview,
             (Action::Dismiss, _) => Self::Dismiss,
+            (Action::Pause, _) => Self::Pause,
             (Action::Replay, None) => Self::Replay,
             (Action::Replay, Some(topic)) => Self::ReplayTo(topic),
         }
@@ -52,6 +55,7 @@ impl<'a> Permission<'a> {
             Self::ReadMessages => "read messages".into(),
             Self::Preview => "preview replays".into(),
             Self::Dismiss => "dismiss messages".into(),
+            Self::Pause => "pause or resume replays".into(),
             Self::Replay => "replay messages".into(),
             Self::Edit => "edit messages".into(),
             Self::Unmask => "unmask values".into(),
@@ -66,7 +70,7 @@ impl<'a> Permission<'a> {
         match self {
             Self::View => "redrive-viewer",
             Self::ReadMessages | Self::Preview => "redrive-previewer",
-            Self::Dismiss | Self::Replay => "redrive-replayer",
+            Self::Dismiss | Self::Pause | Self::Replay => "redrive-replayer",
             Self::Edit => "redrive-editor",
             Self::Unmask => "redrive-unmasker",
             Self::Approve => "redrive-approver",
@@ -85,7 +89,7 @@ impl<'a> Permission<'a> {
             Self::View => vec![on_queue("get")],
             Self::ReadMessages => vec![on_queue("preview"), ["create", "dlqqueries", ""]],
             Self::Preview => vec![on_queue("preview"), ["create", "dlqreplays", ""]],
-            Self::Dismiss => vec![
+            Self::Dismiss | Self::Pause => vec![
                 on_queue("preview"),
                 on_queue("replay"),
                 ["patch", "dlqreplays", ""],

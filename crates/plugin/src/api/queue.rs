@@ -7,11 +7,11 @@ use crate::failure::Failure;
 use jiff::Timestamp;
 use redrive_api::outcome::Reason;
 use redrive_api::{
-    Action, Approval, AutoReplay, AutoReplayStatus, Backlog, BrokerStatus, Condition,
-    ConsumerGroupDLQ, CopyFidelity, DLQReplay, DLQReplaySpec, DeadLetterFormat, DeadLetterTime,
-    DeploymentTool, DlqReason, FailureRate, HeaderMapping, Kafka, PayloadSpec, Provisioner,
-    QueueAddress, QueueResource, ReplayTopic, ReplayTopicStatus, Selection, ShareGroupDLQ,
-    ShareGroupDLQStatus, conditions,
+    Approval, AutoReplay, AutoReplayStatus, Backlog, BrokerStatus, Condition, ConsumerGroupDLQ,
+    CopyFidelity, DLQReplay, DLQReplaySpec, DeadLetterFormat, DeadLetterTime, DeploymentTool,
+    DlqReason, FailureRate, HeaderMapping, Kafka, PayloadSpec, Provisioner, QueueAddress,
+    QueueResource, ReplayTopic, ReplayTopicStatus, Selection, ShareGroupDLQ, ShareGroupDLQStatus,
+    conditions,
 };
 use redrive_payload::Column;
 use serde_json::Value;
@@ -414,6 +414,10 @@ impl QueueView {
             .and(self.status()?.auto_replay.as_deref())
     }
 
+    pub fn pause(&self) -> Option<&redrive_api::Pause> {
+        self.status()?.pause.as_deref()
+    }
+
     pub fn parked_count(&self) -> i64 {
         self.auto_replay_status().map_or(0, |status| status.parked)
     }
@@ -423,14 +427,16 @@ impl QueueView {
         matches!(&self.object, QueueObject::Share(queue) if !queue.copies_records())
     }
 
+    pub fn owns(&self, replay: &DLQReplay) -> bool {
+        replay.spec.dlq_ref == self.id.dlq_ref
+            && replay.metadata.namespace.as_deref() == Some(self.namespace())
+    }
+
     /// Returns this queue's started replays: first the active one, then those waiting for it, then
     /// the finished ones. Each of these groups keeps the order of `all`.
     pub fn replays<'r>(&self, all: &'r [DLQReplay]) -> Vec<&'r DLQReplay> {
-        let is_started_here = |replay: &&DLQReplay| {
-            replay.spec.dlq_ref == self.id.dlq_ref
-                && replay.metadata.namespace.as_deref() == Some(self.namespace())
-                && replay.spec.action != Action::Preview
-        };
+        let is_started_here =
+            |replay: &&DLQReplay| self.owns(replay) && replay.spec.action.handles_messages();
         let mut started: Vec<_> = all.iter().filter(is_started_here).collect();
         started.sort_by_key(|replay| {
             (

@@ -15,9 +15,11 @@ impl Cluster {
     /// selected any. The preview may still find that none are left. The caller should start it with
     /// the earlier replay's action.
     pub async fn remainder(&self, earlier: &DLQReplay) -> Result<Option<DLQReplaySpec>, Failure> {
-        if !status::is_finished(earlier) || earlier.spec.action == Action::Preview {
+        if !status::is_finished(earlier) || !earlier.spec.action.handles_messages() {
             let remedy = if status::is_running(earlier) {
                 "Wait for it to end, or cancel it."
+            } else if earlier.spec.action == Action::Pause {
+                "It is a pause."
             } else {
                 "It has not started."
             };
@@ -79,6 +81,7 @@ impl Cluster {
             action: Action::Preview,
             preview_token: None,
             reason,
+            allow: earlier.spec.lasting_allow(),
             suspend: false,
             cancel: false,
             ..earlier.spec.clone()

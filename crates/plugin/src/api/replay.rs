@@ -8,8 +8,8 @@ use crate::failure::{Failure, FailureKind};
 use kube::ResourceExt;
 use kube::api::{DeleteParams, Patch, PatchParams, Preconditions};
 use redrive_api::{
-    Action, AutoReplayState, DLQReplay, DLQReplaySpec, EDITED_BY, FIELD_MANAGER_FLAG, Operation,
-    REPLAY_REQUESTED_BY, RESERVE, VERIFY_NAMES,
+    Action, CANCELED_BY, DLQReplay, DLQReplaySpec, EDITED_BY, Operation, REPLAY_REQUESTED_BY,
+    RESERVE, SUSPENDED_BY, VERIFY_NAMES,
 };
 use serde_json::{Value, json};
 
@@ -232,30 +232,16 @@ impl Cluster {
         self.patch(replay, replay.spec.action, spec, false).await
     }
 
-    /// Returns the command that stops automatic replay, if that may send what a stopped replay left.
-    pub async fn command_to_suspend_queue(&self, replay: &DLQReplay) -> Option<String> {
-        let may_be_sent = if replay.auto_replay_run().is_some() {
-            // Any user's replay or prompt ends a paused run, and the next run is not paused. The
-            // result of a run that has ended says that by itself.
-            replay.spec.suspend && !status::is_finished(replay)
-        } else {
-            replay.spec.cancel && status::progress(replay).remaining > 0
-        };
-        if !may_be_sent {
+    /// Returns the command that pauses the queue, if automatic replay may send what a canceled
+    /// replay left.
+    pub async fn command_to_pause_queue(&self, replay: &DLQReplay) -> Option<String> {
+        if !replay.spec.cancel || status::progress(replay).remaining == 0 {
             return None;
         }
-        let reference = &replay.spec.dlq_ref;
         // The queue may be gone, and a user may cancel without the permission to read it.
-        let queue = self.queue(reference).await.ok()?;
-        if queue.auto_replay_status()?.state == AutoReplayState::Suspended {
-            return None;
-        }
-        Some(self.with_connection_flags(&format!(
-            "kubectl -n {} patch {} {} {FIELD_MANAGER_FLAG} --type merge -p 'spec: {{suspend: true}}'",
-            queue.namespace(),
-            reference.kind.singular(),
-            reference.name
-        )))
+        let queue = self.queue(&replay.spec.dlq_ref).await.ok()?;
+        let is_on = !queue.auto_replay_status()?.state.is_stopped();
+        is_on.then(|| self.command(&format!("pause {}", queue.id())))
     }
 
     async fn patch(
@@ -279,6 +265,15 @@ impl Cluster {
             && let Some(user) = self.known_user().await?
         {
             patch["metadata"]["annotations"] = json!({REPLAY_REQUESTED_BY: user});
+        }
+        // An older API server cannot record these names itself, but it verifies them.
+        for (field, annotation) in [("cancel", CANCELED_BY), ("suspend", SUSPENDED_BY)] {
+            let new = &patch["spec"][field];
+            if *new == false {
+                patch["metadata"]["annotations"][annotation] = Value::Null;
+            } else if *new == true && json!(replay.spec)[field] == false {
+                patch["metadata"]["annotations"][annotation] = json!(self.known_user().await?);
+            }
         }
         let patch = Patch::Merge(patch);
         let name = replay.name_any();

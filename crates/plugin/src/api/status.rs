@@ -9,9 +9,7 @@ use redrive_api::{
     APPROVAL_ID, APPROVED_BY, DECLINED_BY, EDITED_BY, REPLAY_REQUESTED_BY, SettlementStrength,
     conditions,
 };
-use redrive_api::{
-    Action, Condition, DLQReplay, DLQReplaySpec, DlqReason, Preview, Step, Strategy,
-};
+use redrive_api::{Condition, DLQReplay, DLQReplaySpec, DlqReason, Preview, Step, Strategy};
 use std::time::Duration;
 
 pub use redrive_api::replay_status::*;
@@ -19,7 +17,7 @@ pub use redrive_api::successor::{has_started_after, left_over, start_time};
 
 /// Returns whether the replay has started and not finished. It may be paused or waiting.
 pub fn is_running(replay: &DLQReplay) -> bool {
-    replay.spec.action != Action::Preview && !is_finished(replay)
+    replay.spec.action.handles_messages() && !is_finished(replay)
 }
 
 /// Such a replay has no counts, so only its message can explain its reason. A recreated one that

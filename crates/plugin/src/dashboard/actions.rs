@@ -242,10 +242,29 @@ pub async fn control(context: RequestContext, form: String) -> ActionResult {
             ));
         }
     };
-    context
-        .cluster
-        .control(&displayed_replay(&context).await?, control)
-        .await?;
+    let (cluster, replay) = (&context.cluster, displayed_replay(&context).await?);
+    let queue = &replay.spec.dlq_ref;
+    match control {
+        Control::Pause if !replay.can_pause_alone() => {
+            drop(cluster.pause_queue(queue, None).await?)
+        }
+        Control::Resume if !replay.spec.suspend && replay.holding_pause().is_some() => {
+            drop(cluster.resume_queue(queue).await?)
+        }
+        _ => drop(cluster.control(&replay, control).await?),
+    }
+    Ok(refresh())
+}
+
+pub async fn pause_queue(context: RequestContext, form: String) -> ActionResult {
+    let form = Params::parse(&form);
+    let (cluster, queue) = (&context.cluster, &context.queue);
+    cluster.pause_queue(queue, form.get("reason")).await?;
+    Ok(refresh())
+}
+
+pub async fn resume_queue(context: RequestContext) -> ActionResult {
+    context.cluster.resume_queue(&context.queue).await?;
     Ok(refresh())
 }
 

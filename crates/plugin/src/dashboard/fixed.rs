@@ -126,7 +126,7 @@ pub async fn advance(context: RequestContext, form: String) -> Fragment {
             if is_unstarted {
                 replay = fixed::start(&cluster, &replay, token, &overrides).await?;
             }
-            let awaits_person = status::awaited_approval(&replay).is_some() || replay.spec.suspend;
+            let awaits_person = status::awaited_approval(&replay).is_some() || replay.is_paused();
             results.is_running |= status::is_running(&replay) && !awaits_person;
             results.fields.push(to_field(&replay));
             result(&replay)

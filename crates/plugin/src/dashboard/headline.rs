@@ -123,6 +123,9 @@ impl Headline {
                 "Waiting for approval.",
                 "Nothing changes until a second person has given it.",
             ),
+            (Some(Reason::Suspended), _) if let Some(pause) = replay.holding_pause() => {
+                plain("Paused.", &format!("The queue is {pause}."))
+            }
             (Some(Reason::Suspended), _) => plain(
                 "Paused.",
                 "Nothing more is sent until the replay is resumed.",

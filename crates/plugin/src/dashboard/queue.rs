@@ -41,6 +41,7 @@ struct QueuePage<'a> {
     replay: Option<ActivityRow>,
     is_replaying: bool,
     notices: Vec<Notice>,
+    can_pause: bool,
     /// Why the messages are not shown.
     denial: Option<String>,
     filter: FilterBar,
@@ -95,10 +96,11 @@ pub async fn page(context: RequestContext) -> Result<Response, Failure> {
         ..
     } = &context;
     let replays = async { unless_forbidden(cluster.replays(Scope::Namespace).await) };
-    let (queue, replays, denial) = tokio::try_join!(
+    let (queue, replays, denial, pause_denial) = tokio::try_join!(
         cluster.queue(id),
         replays,
-        context.missing_permission(Permission::ReadMessages, id)
+        context.missing_permission(Permission::ReadMessages, id),
+        context.missing_permission(Permission::Pause, id)
     )?;
     let path = context.queue_path();
     if let Some(params) = filter_bar::submitted(params) {
@@ -130,6 +132,7 @@ pub async fn page(context: RequestContext) -> Result<Response, Failure> {
         replay: replay.map(|replay| ActivityRow::from_replay(replay, id.label())),
         is_replaying: replay.is_some_and(status::is_running),
         notices,
+        can_pause: pause_denial.is_none(),
         denial,
         filter: if queue.has_original_timestamps() {
             filter.with_original_timestamps()

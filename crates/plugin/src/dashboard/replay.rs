@@ -15,6 +15,7 @@ use crate::views::{
     auto_replay, problems::ProblemView, progress::LabeledCount, settlement, summary, text::number,
 };
 use askama::Template;
+use axum::response::{IntoResponse, Redirect, Response};
 use jiff::Timestamp;
 use kube::ResourceExt;
 use redrive_api::{Action, DLQReplay};
@@ -43,7 +44,7 @@ struct ReplayPage<'a> {
     /// Why it has fewer messages than the user has confirmed.
     overtaken: Option<String>,
     /// The command that keeps automatic replay from sending what the user has canceled.
-    suspend_queue: Option<String>,
+    pause_queue: Option<String>,
     /// The fragment in which a second person approves.
     review: Option<LiveFragment>,
     counts: Vec<LabeledCount>,
@@ -83,14 +84,18 @@ struct Controls {
     faster: i32,
 }
 
-pub async fn page(context: RequestContext) -> Result<Page, Failure> {
+pub async fn page(context: RequestContext) -> Result<Response, Failure> {
     let replay = context.cluster.replay(&context.name).await?;
-    match status::preview(&replay) {
+    if replay.spec.action == Action::Pause {
+        return Ok(Redirect::to(&context.queue_path_of(&replay)).into_response());
+    }
+    let page = match status::preview(&replay) {
         Some(preview) if replay.spec.action == Action::Preview && !status::is_finished(&replay) => {
             preview::page(&context, &replay, preview).await
         }
         _ => progress_page(&context, &replay).await,
-    }
+    };
+    Ok(page?.into_response())
 }
 
 async fn progress_page(context: &RequestContext, replay: &DLQReplay) -> Result<Page, Failure> {
@@ -127,7 +132,7 @@ async fn progress_page(context: &RequestContext, replay: &DLQReplay) -> Result<P
         title: headline::title(replay),
         message: message(context, replay, now),
         is_message_urgent: !is_taken_over
-            && !spec.suspend
+            && !replay.is_paused()
             && Tone::for_reason(status::reason(replay)) == Tone::Attention,
         headline,
         strength: settlement::in_result(replay),
@@ -139,7 +144,7 @@ async fn progress_page(context: &RequestContext, replay: &DLQReplay) -> Result<P
         ending,
         earlier: earlier(context, replay).await?,
         overtaken: overtaken(&context.params, replay),
-        suspend_queue: context.cluster.command_to_suspend_queue(replay).await,
+        pause_queue: context.cluster.command_to_pause_queue(replay).await,
         review: awaited.map(|id| LiveFragment {
             url: context
                 .params
@@ -350,7 +355,7 @@ fn commands(
     let mut commands = vec![format!("status {name}")];
     commands.extend(status::awaited_approval(replay).map(|_| format!("approve {name}")));
     if let Some(Controls { slower, .. }) = controls {
-        let pause = if replay.spec.suspend {
+        let pause = if replay.is_paused() {
             "resume"
         } else {
             "pause"

@@ -70,6 +70,14 @@ fn pages() -> Router<Arc<Auth>> {
         .route("/queues/{namespace}/{name}/value", get(message::download))
         .route("/queues/{namespace}/{name}/preview", post(actions::preview))
         .route(
+            "/queues/{namespace}/{name}/pause",
+            post(actions::pause_queue),
+        )
+        .route(
+            "/queues/{namespace}/{name}/resume",
+            post(actions::resume_queue),
+        )
+        .route(
             "/queues/{namespace}/{name}/edit",
             get(replace::page)
                 .post(replace::preview)

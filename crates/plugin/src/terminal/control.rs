@@ -1,37 +1,61 @@
-//! The `pause`, `resume`, `rate` and `cancel` commands. Each reports success only after the
-//! operator confirms the change.
+//! Changes one replay, and reports success only after the operator confirms the change.
 
-use super::{Exit, Session, progress};
-use crate::api::{Cluster, Control, OPERATOR_TIMEOUT, Scope, status};
+use super::{Exit, Session, hints, progress};
+use crate::api::{Cluster, Control, OPERATOR_TIMEOUT, QueueView, Scope, sanitize, status};
 use crate::args::TypedName;
 use crate::failure::{Failure, FailureKind};
 use crate::terminal::{Page, Stream, Tone};
 use crate::views::{auto_replay::MAY_SEND_THE_REST, summary, text::counted};
 use kube::ResourceExt;
-use redrive_api::{Action, DLQReplay};
+use redrive_api::outcome::Reason;
+use redrive_api::{Action, Advice, DLQReplay, Leftovers};
 use std::time::Instant;
+
+/// What a name on the command line stands for.
+pub enum Named {
+    Replay(Box<DLQReplay>),
+    Queue(Box<QueueView>),
+}
 
 pub async fn control(
     session: &Session,
     name: &TypedName,
     control: Control,
 ) -> Result<Exit, Failure> {
+    let replay = find(&session.cluster, name).await?;
+    // A user who cancels means to stop the sending, and canceling a pause would start it.
+    if replay.spec.action == Action::Pause {
+        let queue = session.cluster.queue_of(&replay);
+        return Err(Failure::new(format!(
+            "{} is a pause. To end it:   {}",
+            replay.name_any(),
+            session.cluster.command(&format!("resume {queue}"))
+        )));
+    }
+    apply(session, &replay, control).await
+}
+
+pub async fn apply(
+    session: &Session,
+    replay: &DLQReplay,
+    control: Control,
+) -> Result<Exit, Failure> {
     let cluster = &session.cluster;
-    let mut replay = cluster
-        .control(&find(cluster, name).await?, control)
-        .await?;
+    let mut replay = cluster.control(replay, control).await?;
     let started = Instant::now();
     while !is_confirmed(&replay, control) && started.elapsed() < OPERATOR_TIMEOUT {
         replay = cluster.wait_for_change(&replay).await?;
     }
-    let mut page = if status::is_finished(&replay) {
+    let mut page = if is_plain_cancel(&replay) {
+        canceled(cluster, &replay)
+    } else if status::is_finished(&replay) {
         progress::report(session, &replay, false).await
     } else {
         page(cluster, &replay, control)
     };
-    if let Some(suspend) = cluster.command_to_suspend_queue(&replay).await {
+    if let Some(pause) = cluster.command_to_pause_queue(&replay).await {
         page.colored(Tone::Warning, MAY_SEND_THE_REST)
-            .verbatim(format!("  {suspend}"));
+            .verbatim(format!("  {pause}"));
     }
     session.printer.print_object(&page, &replay)?;
     Ok(if is_confirmed(&replay, control) {
@@ -39,6 +63,26 @@ pub async fn control(
     } else {
         Exit::StillRunning
     })
+}
+
+/// Whether the replay has ended on request, and all that it sent is known.
+fn is_plain_cancel(replay: &DLQReplay) -> bool {
+    let progress = status::progress(replay);
+    let is_known = (replay.status.as_ref()).is_some_and(|status| status.sent_truncated.is_some());
+    status::reason(replay) == Some(Reason::Cancelled)
+        && replay.spec.action == Action::Replay
+        && is_known
+        && progress.in_doubt + status::unconfirmed(replay) == 0
+}
+
+fn canceled(cluster: &Cluster, replay: &DLQReplay) -> Page {
+    let mut page = Page::new();
+    let results = summary::results(replay, &status::progress(replay));
+    page.text(format!("Canceled {}: {results}.", replay.name_any()));
+    let queue = cluster.queue_of(replay).to_string();
+    let advice = Advice::new(replay, &queue, Leftovers::at_end(replay));
+    hints::add_steps(&mut page, cluster, advice.steps.iter().take(1));
+    page
 }
 
 /// Finds a replay by name. A queue name selects the queue's running replay, or else its latest one.
@@ -52,22 +96,46 @@ pub async fn find_among(
     typed: &TypedName,
     is_candidate: fn(&DLQReplay) -> bool,
 ) -> Result<DLQReplay, Failure> {
-    let queue = if typed.kind.is_some() {
-        cluster.find_queue(typed).await?
-    } else {
-        let not_found = match cluster.replay(&typed.name).await {
-            Err(failure) if failure.kind == FailureKind::NotFound => failure,
-            result => return ensure_unambiguous(cluster, result?, &typed.name).await,
-        };
-        let relevant = |failure: Failure| {
-            if failure.kind == FailureKind::Ambiguous {
-                failure
-            } else {
-                not_found
-            }
-        };
-        cluster.find_queue(typed).await.map_err(relevant)?
+    match look_up_replay_first(cluster, typed).await? {
+        Named::Replay(replay) => ensure_unambiguous(cluster, *replay, &typed.name).await,
+        Named::Queue(queue) => current_replay(cluster, &queue, is_candidate).await,
+    }
+}
+
+/// Like [`find`], but for a command whose subject is usually the queue. A name that both have, or
+/// that neither has, is taken for a queue's.
+pub async fn look_up(cluster: &Cluster, typed: &TypedName) -> Result<Named, Failure> {
+    let no_queue = match cluster.find_queue(typed).await {
+        Err(failure) if failure.is_invisible() && typed.kind.is_none() => failure,
+        queue => return Ok(Named::Queue(queue?.into())),
     };
+    match cluster.replay(&typed.name).await {
+        Err(failure) if failure.kind == FailureKind::NotFound => Err(no_queue),
+        replay => Ok(Named::Replay(replay?.into())),
+    }
+}
+
+async fn look_up_replay_first(cluster: &Cluster, typed: &TypedName) -> Result<Named, Failure> {
+    if typed.kind.is_some() {
+        return Ok(Named::Queue(cluster.find_queue(typed).await?.into()));
+    }
+    let not_found = match cluster.replay(&typed.name).await {
+        Err(failure) if failure.kind == FailureKind::NotFound => failure,
+        replay => return Ok(Named::Replay(replay?.into())),
+    };
+    match cluster.find_queue(typed).await {
+        Ok(queue) => Ok(Named::Queue(queue.into())),
+        Err(failure) if failure.kind == FailureKind::Ambiguous => Err(failure),
+        Err(_) => Err(not_found),
+    }
+}
+
+/// Returns the queue's running replay, or else its latest one.
+pub async fn current_replay(
+    cluster: &Cluster,
+    queue: &QueueView,
+    is_candidate: fn(&DLQReplay) -> bool,
+) -> Result<DLQReplay, Failure> {
     let name = queue.id().label();
     let all = cluster.replays(Scope::Namespace).await?;
     let replays: Vec<_> = queue
@@ -180,6 +248,12 @@ fn page(cluster: &Cluster, replay: &DLQReplay, control: Control) -> Page {
             "{name} is limited to {} per second.",
             counted(rate, "message")
         )),
+        Control::Resume if let Some(pause) = replay.holding_pause() => page.colored(
+            Tone::Warning,
+            sanitize(&format!(
+                "{name} goes on once its queue is resumed, which is {pause}."
+            )),
+        ),
         Control::Resume | Control::Cancel => {
             page.text(format!("{name} is running.\nWatch it:   {watch}"))
         }

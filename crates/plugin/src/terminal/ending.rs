@@ -1,7 +1,7 @@
 //! Renders how a replay ended, what it left, and what is open now.
 
 use super::{Exit, hints, preview, returns};
-use crate::api::{Cluster, QueueView, Returns, Scope, Successor, status, successor};
+use crate::api::{Cluster, QueueView, Returns, Scope, Successor, sanitize, status, successor};
 use crate::failure::sentence;
 use crate::terminal::{Page, Tone};
 use crate::views::{
@@ -332,14 +332,12 @@ fn headline(replay: &DLQReplay, progress: &Progress) -> Option<(Tone, String)> {
         ),
         // A run that ends by itself has its cause in the status.
         Reason::Cancelled if summary::has_given_way(replay) && replay.spec.cancel && is_certain => {
-            (
-                Tone::Plain,
-                format!(
-                    "Ended early: {}. Someone canceled the run, stopped automatic replay or began \
-                     to handle the queue's messages.",
-                    summary::results(replay, progress)
-                ),
-            )
+            let results = summary::results(replay, progress);
+            let cause = match replay.canceled_by() {
+                Some(user) => format!("{} canceled it", sanitize(user)),
+                None => "It was canceled, or gave way to a pause or to a person's request".into(),
+            };
+            (Tone::Plain, format!("Ended early: {results}. {cause}."))
         }
         Reason::Dismissed => (Tone::Good, summary::dismissed(progress)),
         Reason::Reopened => (

@@ -8,8 +8,8 @@ use crate::signals::Interrupt;
 use crate::terminal::{LiveView, Page, Tone};
 use jiff::Timestamp;
 use kube::ResourceExt;
+use redrive_api::DLQReplay;
 use redrive_api::outcome::Reason;
-use redrive_api::{Action, DLQReplay};
 use std::time::{Duration, Instant};
 use tokio::time::{sleep, timeout, timeout_at};
 
@@ -104,7 +104,7 @@ pub async fn print_result(session: &Session, replay: &DLQReplay) -> Result<Exit,
             }
             None => page.text(format!("Still running. Watch it:   {watch}")),
         };
-        if !replay.spec.cancel && replay.spec.action != Action::Preview {
+        if !replay.spec.cancel && replay.spec.action.handles_messages() {
             let cancel = session
                 .cluster
                 .command(&format!("cancel {}", replay.name_any()));

@@ -64,6 +64,16 @@ pub async fn log(
         }));
         expired.extend(answer.expired_runs.map(|runs| (queue, runs)));
     }
+    for queue in &queues {
+        let own = replays.iter().filter(|replay| queue.owns(replay));
+        entries.extend(own.filter_map(|pause| {
+            Some(LogEntry {
+                recorded: activity::entry_of_pause(pause)?,
+                row: ActivityRow::from_replay(pause, queue.id().label()),
+                queue: queue.id().clone(),
+            })
+        }));
+    }
     activity::arrange(&mut entries, |entry| &entry.row);
     if folds {
         entries = run_totals::fold(entries, |entry| &mut entry.row);
@@ -162,11 +172,11 @@ fn table(session: &Session, entries: &[LogEntry], has_several_queues: bool) -> T
     let columns = [
         namespace,
         Name("REPLAY"),
-        Name("BY"),
+        Name("STARTED BY"),
         Name("APPROVED BY").only_if(entries.iter().any(|entry| entry.row.approved_by.is_some())),
         Name("WHEN"),
         Name("RESULT"),
-        Optional("REASON"),
+        Name("REASON"),
         queue,
         Wide("TO"),
         Wide("EDIT").only_if(entries.iter().any(|entry| entry.row.edit.is_some())),

@@ -23,7 +23,7 @@ pub async fn report(session: &Session, replay: &DLQReplay, show_bars: bool) -> P
     let cluster = &session.cluster;
     let mut page = draw(cluster, replay, show_bars);
     if status::is_finished(replay)
-        && replay.spec.action != Action::Preview
+        && replay.spec.action.handles_messages()
         && session.printer.is_text()
     {
         let aftermath = Aftermath::read(cluster, replay, &[]).await;
@@ -39,6 +39,12 @@ pub fn draw(cluster: &Cluster, replay: &DLQReplay, show_bars: bool) -> Page {
         return preview::with_start_command(cluster, replay, &[]);
     }
     let mut page = Page::new();
+    if replay.spec.action == Action::Pause {
+        page.text(heading(replay)).text(sentence(
+            &cluster.with_connection_flags(status::message(replay)),
+        ));
+        return page;
+    }
     page.text(heading(replay))
         .verbatim(steps(replay, show_bars).join("\n"));
     if !status::is_finished(replay) {
@@ -135,6 +141,7 @@ fn counts(replay: &DLQReplay) -> String {
         Action::Dismiss => summary::dismissed(&progress),
         Action::Replay => format!("{}.", summary::counts(replay)),
         Action::Preview => "The preview is not ready yet.".into(),
+        Action::Pause => summary::brief(replay),
     }
 }
 
@@ -151,13 +158,15 @@ fn add_progress(page: &mut Page, cluster: &Cluster, replay: &DLQReplay) {
     }
     page.text(counts(replay));
     if Exit::for_replay(replay) == Exit::NeedsUser {
-        page.colored(
-            Tone::Warning,
-            format!(
-                "Paused. Resume:   {}",
-                cluster.command(&format!("resume {}", replay.name_any()))
+        let (state, name) = match replay.holding_pause() {
+            Some(pause) => (
+                sanitize(&format!("The queue is {pause}")),
+                cluster.queue_of(replay).to_string(),
             ),
-        );
+            None => ("Paused".into(), replay.name_any()),
+        };
+        let resume = cluster.command(&format!("resume {name}"));
+        page.colored(Tone::Warning, format!("{state}. Resume:   {resume}"));
         return;
     }
     let note = status_note(cluster, replay);

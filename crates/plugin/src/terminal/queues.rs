@@ -318,7 +318,8 @@ fn add_freshness(page: &mut Page, cluster: &Cluster, rows: &[QueriedRow<'_>]) {
 fn add_problems(page: &mut Page, cluster: &Cluster, row: &QueriedRow<'_>) {
     let parts = row.view.other_parts();
     let uncounted = row.view.uncounted();
-    if row.view.notice.is_none() && parts.is_empty() && uncounted.is_none() {
+    let notices = Vec::from_iter(row.view.pause.iter().chain(&row.view.notice));
+    if notices.is_empty() && parts.is_empty() && uncounted.is_none() {
         return;
     }
     let name = match cluster.namespace.as_str() {
@@ -326,7 +327,7 @@ fn add_problems(page: &mut Page, cluster: &Cluster, row: &QueriedRow<'_>) {
         namespace => format!("{namespace}/{}", row.queue().id().label()),
     };
     page.blank_line();
-    if let Some(notice) = &row.view.notice {
+    for notice in notices {
         page.colored(
             Tone::of(notice),
             format!(

@@ -6,8 +6,9 @@ use super::{Tone, Words, edit, summary};
 use crate::api::status;
 use jiff::Timestamp;
 use kube::ResourceExt;
-use redrive_api::dlq_query::{Activity, ExpiredRuns};
-use redrive_api::{DLQReplay, Declined, Operation};
+use redrive_api::dlq_query::{Activity, ActivityEnd, ExpiredRuns};
+use redrive_api::outcome::Reason;
+use redrive_api::{Action, DLQReplay, Declined, Operation};
 use std::cmp::Reverse;
 use std::collections::HashSet;
 
@@ -22,6 +23,43 @@ pub fn expired_note(queue: &str, expired: &ExpiredRuns) -> String {
         exact_time(expired.first_started_at.0),
         exact_time(expired.last_started_at.0),
     )
+}
+
+/// Returns a pause in the form of a ledger entry. Pausing must not need Kafka, so only its object
+/// records it.
+pub fn entry_of_pause(pause: &DLQReplay) -> Option<Activity> {
+    let ended = pause
+        .status
+        .as_ref()
+        .and_then(|it| it.completion_time.clone());
+    Some(Activity {
+        namespace: pause.namespace()?,
+        name: pause.name_any(),
+        uid: pause.uid()?,
+        action: Some(pause.spec.action).filter(|action| *action == Action::Pause)?,
+        by: status::requested_by(pause).map(Into::into),
+        approved_by: None,
+        declined: None,
+        automatic: false,
+        reason: pause.spec.reason.clone(),
+        started_at: pause.creation_timestamp()?,
+        targets: Vec::new(),
+        selected: 0,
+        sent: 0,
+        processed: 0,
+        dismissed: 0,
+        reopened: None,
+        offsets: Vec::new(),
+        offsets_complete: true,
+        edit: None,
+        end: ended.map(|at| ActivityEnd {
+            at,
+            reason: Reason::Cancelled.to_string(),
+            message: status::message(pause).into(),
+            counts: Default::default(),
+            by: pause.canceled_by().map(Into::into),
+        }),
+    })
 }
 
 pub struct ActivityRow {
@@ -65,12 +103,17 @@ impl ActivityRow {
             approved_by: status::approved_by(replay).map(String::from),
             declined: replay.declined().cloned(),
             reason: spec.reason.clone(),
-            description: describe(
-                spec.operation(),
-                status::progress(replay).selected,
-                &targets(replay),
-                spec.edit.is_some(),
-            ),
+            description: if spec.action == Action::Pause {
+                "Pause".into()
+            } else {
+                let selected = status::progress(replay).selected;
+                describe(
+                    spec.operation(),
+                    selected,
+                    &targets(replay),
+                    spec.edit.is_some(),
+                )
+            },
             outcome: summary::brief(replay),
             outcome_for_scripts: summary::brief_in(replay, Words::Script),
             tone: Tone::for_reason(status::reason(replay)),

@@ -15,7 +15,7 @@ use redrive_api::{
 const MAX_RANGES: usize = 50;
 const BLOCKED: &str = "The last run was blocked.";
 pub const MAY_SEND_THE_REST: &str =
-    "Automatic replay is still on, and may send the rest. To stop that too, suspend the queue:";
+    "Automatic replay is still on, and may send the rest. To stop that too:";
 
 pub struct AutoReplaySummary {
     pub is_on: bool,
@@ -190,6 +190,7 @@ pub fn next_attempt(next: &NextAttempt, now: Timestamp) -> String {
             let left = not_before.0.duration_since(now);
             let when = match state {
                 State::Blocked | State::QueueNotReady => "is blocked".into(),
+                State::Paused => "is paused".into(),
                 State::Suspended => "is suspended".into(),
                 State::StillFailing | State::BackingOff => {
                     "waits for the consumer to recover".into()
@@ -221,8 +222,9 @@ pub fn selects_nothing(status: &AutoReplayStatus) -> bool {
 
 /// Whether the operator is working on all `open` messages, so that no user needs to.
 pub fn is_recovering(status: &AutoReplayStatus, open: i64) -> bool {
-    let is_held =
-        status.is_blocked() || matches!(status.state, State::Suspended | State::WaitingForConsumer);
+    let is_held = status.is_blocked()
+        || status.state.is_stopped()
+        || status.state == State::WaitingForConsumer;
     !is_held && status.waiting >= open
 }
 
@@ -272,6 +274,7 @@ fn brief(status: &AutoReplayStatus, attempts: u32, now: Timestamp) -> AutoReplay
         State::Blocked => ("blocked", String::new()),
         State::NoConsumer => ("blocked", "the group has no consumer".into()),
         State::ReplayPaused => ("blocked", format!("{replay} is paused")),
+        State::Paused => ("paused", String::new()),
         State::Suspended => ("suspended", String::new()),
         State::Unknown => ("on", sanitize(&status.message)),
     };

@@ -197,7 +197,7 @@ fn repeats(notices: &[Notice], text: &str) -> bool {
 /// Returns what the queue's conditions report, most severe first. `shows_lost` means that the
 /// screen has its own [warning](QueueSummary::lost_warning) about lost messages.
 pub fn notices(queue: &QueueView, shows_lost: bool) -> Vec<Notice> {
-    let mut notices = Vec::new();
+    let mut notices = Vec::from_iter(pause_notice(queue));
     let unreplayable = queue
         .condition(conditions::REPLAYABLE)
         .filter(|condition| condition.status == "False");
@@ -275,6 +275,22 @@ pub fn notices(queue: &QueueView, shows_lost: bool) -> Vec<Notice> {
     notices
 }
 
+pub fn pause_notice(queue: &QueueView) -> Option<Notice> {
+    let pause = queue.pause()?;
+    let since = pause.since.as_ref();
+    let since = since.map(|time| format!(" {}", text::ago(time.0, Timestamp::now())));
+    Some(Notice {
+        title: "No replay starts".into(),
+        text: sanitize(&format!(
+            "The queue was {pause}{}. To resume: kubectl redrive resume {} -n {}",
+            since.unwrap_or_default(),
+            queue.id(),
+            queue.namespace()
+        )),
+        is_severe: false,
+    })
+}
+
 /// Warns, before an incident, that these groups will block a replay.
 pub fn other_readers(queue: &QueueView, groups: &[String]) -> Option<String> {
     (!groups.is_empty()).then(|| {
@@ -345,7 +361,9 @@ impl QueueView {
             "{name} has not finished. A replay waits for it, then starts automatically, unless \
              that one has sent any of the same messages."
         );
-        if running.spec.suspend {
+        if let Some(pause) = running.holding_pause() {
+            warning += &sanitize(&format!(" It is {pause}, with its queue."));
+        } else if running.spec.suspend {
             warning += &format!(
                 " To resume it: kubectl redrive resume {name} -n {}",
                 self.namespace()

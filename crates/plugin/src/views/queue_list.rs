@@ -21,6 +21,7 @@ pub enum Health {
     /// More of the live traffic fails than usual.
     RateRaised,
     Unhealthy,
+    Paused,
     ReplayStalled,
     Expiring,
     AutoReplayBlocked,
@@ -55,6 +56,8 @@ pub struct QueueRow<'a> {
     pub state: String,
     /// The most important thing that is wrong.
     pub notice: Option<Notice>,
+    /// Who has paused the queue, and why.
+    pub pause: Option<Notice>,
 }
 
 /// Returns a row for each queue, most urgent first. The order depends only on statuses, so every
@@ -91,7 +94,9 @@ pub fn rank<'a>(
 
 impl<'a> QueueRow<'a> {
     fn new(summary: QueueSummary<'a>, replay: Option<&'a DLQReplay>, now: Timestamp) -> Self {
-        let reported = queue::notices(summary.queue, false).into_iter().next();
+        let mut notices = queue::notices(summary.queue, false).into_iter();
+        // The pause has a line of its own, so that it hides no other notice.
+        let reported = notices.nth(usize::from(summary.queue.pause().is_some()));
         let is_unhealthy = reported.as_ref().is_some_and(|notice| notice.is_severe);
         let health = if summary.queue.failing_since().is_some() {
             Health::RateRaised
@@ -106,6 +111,7 @@ impl<'a> QueueRow<'a> {
                 .notice(&summary, replay)
                 .or(reported)
                 .or_else(|| not_retried(&summary)),
+            pause: queue::pause_notice(summary.queue),
             summary,
             replay,
             health,
@@ -232,13 +238,17 @@ impl Health {
         let retried = queue
             .auto_replay_status()
             .map_or(0, |status| status.unconfirmed);
+        let is_expiring = time_left.is_some_and(|left| left < warning_time);
+        let is_paused = queue.pause().is_some();
         let rules = [
+            (is_paused && is_expiring, Self::Expiring),
+            (
+                is_paused && (is_stuck || !is_running || is_automatic),
+                Self::Paused,
+            ),
             (is_running && is_stuck, Self::ReplayStalled),
             (is_running && !is_automatic, Self::Replaying),
-            (
-                time_left.is_some_and(|left| left < warning_time),
-                Self::Expiring,
-            ),
+            (is_expiring, Self::Expiring),
             (
                 summary.auto_replay.problem.is_some(),
                 Self::AutoReplayBlocked,
@@ -287,6 +297,7 @@ impl Health {
             Self::Unhealthy if queue.awaits_topic() => "no topic yet".into(),
             Self::Unhealthy if queue.not_ready_message().is_some() => "not ready".into(),
             Self::Unhealthy => "needs a fix".into(),
+            Self::Paused => "paused".into(),
             Self::ReplayStalled => "a replay is held up".into(),
             Self::Expiring => "messages expire soon".into(),
             Self::AutoReplayBlocked => "retries are blocked".into(),
@@ -412,7 +423,7 @@ fn left_to_user(summary: &QueueSummary<'_>) -> Option<i64> {
         .auto_replay_status()
         .map(|status| status.state);
     Some(match &open.auto_replay {
-        Some(parts) if state != Some(AutoReplayState::Suspended) => {
+        Some(parts) if !state.is_some_and(AutoReplayState::is_stopped) => {
             (open.messages - parts.waiting).max(0)
         }
         _ => open.messages,

@@ -29,7 +29,7 @@ impl RunTotals {
         } else {
             0
         };
-        status::is_finished(replay).then_some(Self {
+        (status::is_finished(replay) && replay.canceled_by().is_none()).then_some(Self {
             runs: 1,
             sent: progress.sent,
             processed: progress.settled - unproven,
@@ -39,7 +39,8 @@ impl RunTotals {
     }
 
     pub fn of_entry(entry: &Activity) -> Option<Self> {
-        let counts = &entry.end.as_ref()?.counts;
+        // A run that a person has canceled keeps its own row, which names them.
+        let counts = &entry.end.as_ref().filter(|end| end.by.is_none())?.counts;
         let count = |name: &str| counts.get(name).map_or(0, |count| count.cast_signed());
         let processed = entry.processed.cast_signed();
         entry.automatic.then(|| Self {

@@ -1,11 +1,12 @@
 //! One-line summaries of a replay.
 
-use super::text::{counted, number};
+use super::text::{counted, number, short_user};
 use super::{Words, settlement};
+use crate::api::sanitize;
 use crate::api::status::{conditions, is_observed, progress, reason, unconfirmed};
 use redrive_api::dlq_query::Activity;
 use redrive_api::outcome::Reason;
-use redrive_api::{DLQReplay, Progress, conditions};
+use redrive_api::{Action, DLQReplay, Progress, conditions};
 
 const DECLINED: &str = "declined";
 pub const ENDED_EARLY: &str = "ended early";
@@ -84,6 +85,40 @@ pub fn brief(replay: &DLQReplay) -> String {
 }
 
 pub fn brief_in(replay: &DLQReplay, words: Words) -> String {
+    if replay.spec.action == Action::Pause {
+        return brief_of_pause(replay);
+    }
+    let outcome = outcome(replay, words);
+    match (reason(replay), replay.suspended_by()) {
+        (Some(Reason::Cancelled), _) => with_user(outcome, "canceled", replay.canceled_by(), words),
+        (Some(Reason::Suspended), user) => {
+            let holder = replay.holding_pause().and_then(|pause| pause.by.as_deref());
+            with_user(outcome, "paused", user.or(holder), words)
+        }
+        _ => outcome,
+    }
+}
+
+fn brief_of_pause(pause: &DLQReplay) -> String {
+    match (reason(pause), pause.canceled_by()) {
+        (_, Some(user)) => format!("paused, then resumed by {}", sanitize(short_user(user))),
+        _ if pause.spec.cancel => "paused, then resumed".into(),
+        (Some(Reason::WaitingForDLQ), _) => "no such queue".into(),
+        _ => "paused".into(),
+    }
+}
+
+/// Puts who stopped a replay in place of the first part of its outcome, which says only that it
+/// stopped. Scripts keep the released words.
+fn with_user(outcome: String, verb: &str, user: Option<&str>, words: Words) -> String {
+    let Some(user) = user.filter(|_| words == Words::Screen && outcome != DECLINED) else {
+        return outcome;
+    };
+    let counts = &outcome[outcome.find(", ").unwrap_or(outcome.len())..];
+    format!("{verb} by {}{counts}", sanitize(short_user(user)))
+}
+
+fn outcome(replay: &DLQReplay, words: Words) -> String {
     match conditions::find(conditions(replay), conditions::SUCCEEDED) {
         Some(_) if replay.declined().is_some() => DECLINED.into(),
         Some(_) if words == Words::Screen && has_given_way(replay) => {
@@ -131,6 +166,11 @@ fn ended_early(sent: i64, selected: i64, returned: i64) -> String {
 
 /// Like [`brief`], for a ledger entry.
 pub fn brief_from_ledger(activity: &Activity, words: Words) -> String {
+    let user = activity.end.as_ref().and_then(|end| end.by.as_deref());
+    with_user(recorded_outcome(activity, words), "canceled", user, words)
+}
+
+fn recorded_outcome(activity: &Activity, words: Words) -> String {
     if activity.declined.is_some() {
         return DECLINED.into();
     }

@@ -5,7 +5,7 @@ use redrive_api::text::with_separators;
 use redrive_api::{Cause, Time, Tolerance};
 use serde_json::Value;
 
-pub use redrive_api::text::{counted, is_unsafe_char, pluralize, shell_quote};
+pub use redrive_api::text::{capitalize, counted, is_unsafe_char, pluralize, shell_quote};
 
 /// Formats an age for a table column, as kubectl does: `12m`.
 pub fn age(time: Timestamp, now: Timestamp) -> String {
@@ -108,16 +108,6 @@ pub fn tolerance_minimum(tolerance: Tolerance, messages: i64) -> String {
 /// `shop:deployer`.
 pub fn short_user(user: &str) -> &str {
     user.strip_prefix("system:serviceaccount:").unwrap_or(user)
-}
-
-pub fn capitalize(text: &str) -> String {
-    let mut chars = text.chars();
-    chars
-        .next()
-        .into_iter()
-        .flat_map(char::to_uppercase)
-        .chain(chars)
-        .collect()
 }
 
 pub fn needs_escape(c: char) -> bool {

@@ -1,8 +1,7 @@
 //! Automatic replay: creates a DLQReplay when a queue's messages are due, as a CronJob creates
 //! Jobs.
 //!
-//! This is the last stage of a reconcile before the status is written. This file observes and
-//! applies; `decision` is pure.
+//! This file observes and applies; `decision` is pure.
 
 mod counts;
 mod decision;
@@ -70,6 +69,7 @@ pub async fn reconcile(
     object: &dyn QueueResource,
     count: Option<&OpenCount>,
     is_ready: bool,
+    is_paused: bool,
 ) -> (StatusUpdate<Box<AutoReplayStatus>>, Option<Duration>) {
     let api = context.namespaced::<DLQReplay>(object.queue_namespace());
     let kind = object.queue_kind();
@@ -86,7 +86,7 @@ pub async fn reconcile(
             return (StatusUpdate::Keep, Some(POLL_INTERVAL));
         }
     };
-    let has_consumer = if has_work && is_ready {
+    let has_consumer = if has_work && is_ready && !is_paused {
         has_consumer(context, object).await
     } else {
         None
@@ -97,6 +97,7 @@ pub async fn reconcile(
         count,
         replays: &replays,
         is_ready,
+        is_paused,
         has_consumer,
         now: now(),
     });

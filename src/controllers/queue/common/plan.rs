@@ -17,8 +17,9 @@ use self::checks::{Check, Warning};
 use crate::api::{DlqReason as Reason, Time};
 
 /// An update to an optional status field.
-#[derive(Clone, Debug, PartialEq)]
+#[derive(Clone, Debug, Default, PartialEq)]
 pub enum StatusUpdate<T> {
+    #[default]
     Keep,
     Clear,
     Set(T),

@@ -9,7 +9,7 @@ use crate::controllers::queue::common::observe::CountService;
 use crate::controllers::queue::common::status::{
     count_failure, publish_events, write_internal_error,
 };
-use crate::controllers::queue::common::{auto_replay, replay_topic, until_next_resync};
+use crate::controllers::queue::common::{auto_replay, until_next_resync};
 use crate::controllers::queue_cache::{QueueIndex, QueueKey};
 use crate::controllers::runner::{CONFLICT_DELAY, Objects, Reconciler};
 use crate::controllers::supervisor::Supervised;
@@ -98,19 +98,9 @@ impl ConsumerQueueController {
         }
         let observed = observe(&self.context, &self.caches, object).await;
         let mut plan = plan::plan(object, &observed);
-        let (cache, inputs) = (
-            &self.caches.counts.access,
-            plan.replay_topic_inputs.as_deref(),
-        );
-        plan.replay_topics =
-            replay_topic::reconcile(&self.context, cache, object, inputs, &mut plan.checks).await;
-        let mut next_run = None;
-        if auto_replay::applies_to(object) {
-            let is_ready = plan.checks.ready().is_true();
-            let stage =
-                auto_replay::reconcile(&self.context, object, plan.count.as_deref(), is_ready);
-            (plan.auto_replay, next_run) = Box::pin(stage).await;
-        }
+        let (context, counts) = (&self.context, &self.caches.counts);
+        let stages = plan.stages.run(context, counts, object, &mut plan.checks);
+        stages.await;
         let status = plan.status(object, &Time(jiff::Timestamp::now()));
         let has_changed = object.status.as_ref() != Some(&status);
         if has_changed && !self.write_status(object, &status).await? {
@@ -151,7 +141,7 @@ impl ConsumerQueueController {
         let interval = auto_replay::resync_interval(object, self.context.config.resync());
         Ok(Action::requeue(
             until_next_resync(interval, self.started_at.elapsed())
-                .min(next_run.unwrap_or(interval)),
+                .min(plan.stages.next_run.unwrap_or(interval)),
         ))
     }
 

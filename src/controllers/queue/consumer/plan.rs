@@ -10,20 +10,18 @@ mod warnings;
 use super::KIND;
 use super::observe::{ConsumerQueueObservation, KafkaState, ObserveError};
 use crate::api::{
-    AutoReplayStatus, Backlog, BrokerStatus, ConsumerGroupDLQ, ConsumerGroupDLQStatus,
-    DlqReason as Reason, Recording, ReplayTopicStatus, SourceStatus, StrimziCluster, Time,
-    TopicStatus,
+    Backlog, BrokerStatus, ConsumerGroupDLQ, ConsumerGroupDLQStatus, DlqReason as Reason,
+    Recording, SourceStatus, StrimziCluster, Time, TopicStatus,
 };
 use crate::api::{QueueResource, conditions};
 use crate::connect::plaintext;
-use crate::controllers::queue::common::observe::snapshot::OpenCount;
 use crate::controllers::queue::common::plan::checks::{Check, Checks, Warning};
 use crate::controllers::queue::common::plan::identity::{accepted_ledger, check_cluster_id};
 use crate::controllers::queue::common::plan::recording::{self, RecordingInputs, Writes};
 use crate::controllers::queue::common::plan::{
     StatusUpdate, backlog, replayable, schemas, source_ids,
 };
-use crate::controllers::queue::common::replay_topic;
+use crate::controllers::queue::common::stages::Stages;
 use crate::controllers::queue::common::status::set_conditions;
 use crate::kafka::admin::{TopicLookup, required_acl};
 use crate::kafka::{ErrorKind, topic_id_text};
@@ -45,14 +43,7 @@ pub struct Plan {
     recording: Option<Box<Recording>>,
     /// `None` keeps the current value.
     sources: Option<Vec<SourceStatus>>,
-    /// The count behind `backlog`. It is set only for a queue with automatic replay, whose stage
-    /// then fills in `auto_replay`.
-    pub count: Option<Box<OpenCount>>,
-    pub auto_replay: StatusUpdate<Box<AutoReplayStatus>>,
-    /// Set for a queue with a replay topic, whose stage then fills in `replay_topics`.
-    pub replay_topic_inputs: Option<Box<replay_topic::Inputs>>,
-    /// `None` keeps the current value.
-    pub replay_topics: Option<Vec<ReplayTopicStatus>>,
+    pub stages: Stages,
     /// Whether Kafka could not be observed, so that the reconcile is retried with backoff.
     pub is_retry: bool,
 }
@@ -70,8 +61,7 @@ impl Plan {
             status.topic.is_none() && (has_seen_topic(object) || has_stopped_working);
         status.backlog = self.backlog.apply(status.backlog);
         status.recording = self.recording.clone().or(status.recording);
-        status.auto_replay = self.auto_replay.apply(status.auto_replay);
-        status.replay_topics = self.replay_topics.clone().unwrap_or(status.replay_topics);
+        self.stages.apply(object, &mut status);
         status.sources = self.sources.clone().unwrap_or(status.sources);
         status
     }
@@ -108,10 +98,7 @@ fn unobserved(object: &ConsumerGroupDLQ, cause: Check) -> Plan {
         backlog: StatusUpdate::Keep,
         recording: None,
         sources: None,
-        count: None,
-        replay_topic_inputs: None,
-        replay_topics: None,
-        auto_replay: StatusUpdate::Keep,
+        stages: Stages::default(),
         is_retry: false,
     }
 }
@@ -212,15 +199,15 @@ fn plan_with_state(
             observed.last_observed_at,
             observed.now,
         )),
-        count: backlog::count_for_auto_replay(object, &state),
-        replay_topic_inputs: replayable::replay_topic_inputs(
-            object,
-            &state,
-            !object.spec.suspend,
-            local_strimzi(object),
+        stages: Stages::new(
+            backlog::count_for_auto_replay(object, &state),
+            replayable::replay_topic_inputs(
+                object,
+                &state,
+                !object.spec.suspend,
+                local_strimzi(object),
+            ),
         ),
-        replay_topics: None,
-        auto_replay: StatusUpdate::Keep,
         is_retry: false,
     }
 }

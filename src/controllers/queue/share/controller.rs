@@ -14,7 +14,7 @@ use crate::controllers::context::Context;
 use crate::controllers::error::ReconcileError;
 use crate::controllers::queue::common::observe::CountService;
 use crate::controllers::queue::common::status::write_internal_error;
-use crate::controllers::queue::common::{auto_replay, replay_topic, until_next_resync};
+use crate::controllers::queue::common::{auto_replay, until_next_resync};
 use crate::controllers::queue_cache::{QueueIndex, QueueKey, Target};
 use crate::controllers::runner::{Objects, Reconciler};
 use crate::controllers::supervisor::Supervised;
@@ -188,23 +188,9 @@ impl ShareQueueController {
             (plan, applied) = self.reconcile_after_change(updated, &plan).await?;
         }
         drop(permit);
-        let (cache, inputs) = (
-            &self.caches.counts.access,
-            plan.replay_topic_inputs.as_deref(),
-        );
-        plan.replay_topics =
-            replay_topic::reconcile(&self.context, cache, current, inputs, &mut plan.checks).await;
-        let mut next_run = None;
-        if auto_replay::applies_to(current) {
-            let is_ready = plan.checks.ready().is_true();
-            (plan.auto_replay, next_run) = Box::pin(auto_replay::reconcile(
-                &self.context,
-                current,
-                plan.count.as_deref(),
-                is_ready,
-            ))
-            .await;
-        }
+        let (context, counts) = (&self.context, &self.caches.counts);
+        let stages = plan.stages.run(context, counts, current, &mut plan.checks);
+        stages.await;
         let object = updated.as_deref().unwrap_or(current);
         let written = self
             .report(object, current.status.as_ref(), &plan, &applied)
@@ -216,9 +202,7 @@ impl ShareQueueController {
         self.context
             .metrics
             .reconciled(CONTROLLER, outcome(&plan, &applied, written));
-        Ok(Action::requeue(
-            self.requeue_delay(object, &plan, &applied, next_run),
-        ))
+        Ok(Action::requeue(self.requeue_delay(object, &plan, &applied)))
     }
 
     /// Waits for the `previous` plan's changes to become visible, so that they are not repeated or
@@ -326,20 +310,13 @@ impl ShareQueueController {
         }
     }
 
-    /// `next_run` is when automatic replay needs the next reconcile.
-    fn requeue_delay(
-        &self,
-        object: &ShareGroupDLQ,
-        plan: &Plan,
-        applied: &Applied,
-        next_run: Option<Duration>,
-    ) -> Duration {
+    fn requeue_delay(&self, object: &ShareGroupDLQ, plan: &Plan, applied: &Applied) -> Duration {
         if applied.failure.is_some() || plan.requeue == Requeue::BackOff {
             return self.objects.backoff.next_delay(object);
         }
         let interval = auto_replay::resync_interval(object, self.context.config.resync());
         let resync = until_next_resync(interval, self.started_at.elapsed())
-            .min(next_run.unwrap_or(interval));
+            .min(plan.stages.next_run.unwrap_or(interval));
         if plan.requeue == Requeue::AwaitExternal {
             return self.objects.backoff.next_delay(object).min(resync);
         }

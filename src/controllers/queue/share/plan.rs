@@ -40,15 +40,15 @@ pub use topic::topic_keys;
 use super::observe::related_objects::Relation;
 use super::observe::snapshot::{KafkaObservation, KafkaState, ShareQueueObservation};
 use crate::api::{
-    AutoReplayStatus, Backlog, BrokerStatus, Provisioner, QueueKind, Recording, ReplayTopicStatus,
-    ShareGroupDLQ, SourceStatus, TopicStatus,
+    Backlog, BrokerStatus, Provisioner, QueueKind, Recording, ShareGroupDLQ, SourceStatus,
+    TopicStatus,
 };
 use crate::connect::plaintext;
 use crate::connect::strimzi::kafka_topic::DesiredKafkaTopic;
-use crate::controllers::queue::common::observe::snapshot::OpenCount;
 use crate::controllers::queue::common::plan::identity::{accepted_ledger, check_cluster_id};
 use crate::controllers::queue::common::plan::{backlog, replayable, schemas, source_ids};
 use crate::controllers::queue::common::replay_topic;
+use crate::controllers::queue::common::stages::Stages;
 use crate::kafka::admin::{ConfigChange, NewTopic};
 use crate::kafka::{TopicId, topic_id_text};
 use redrive_core::verify::setup::{config_values, kafka_too_old};
@@ -124,14 +124,7 @@ pub struct Plan {
     pub broker: Option<BrokerStatus>,
     pub topic: StatusUpdate<TopicStatus>,
     pub backlog: StatusUpdate<Backlog>,
-    /// The count behind `backlog`. It is set only for a queue with automatic replay, whose stage
-    /// then fills in `auto_replay`.
-    pub count: Option<Box<OpenCount>>,
-    pub auto_replay: StatusUpdate<Box<AutoReplayStatus>>,
-    /// Set for a queue with a replay topic, whose stage then fills in `replay_topics`.
-    pub replay_topic_inputs: Option<Box<replay_topic::Inputs>>,
-    /// `None` keeps the current value.
-    pub replay_topics: Option<Vec<ReplayTopicStatus>>,
+    pub stages: Stages,
     /// `None` keeps the current value.
     pub sources: Option<Vec<SourceStatus>>,
     /// The group configs that Redrive set and may have to reset. `None` keeps the current value.
@@ -204,10 +197,7 @@ fn no_changes(object: &ShareGroupDLQ, check: Check, requeue: Requeue) -> Plan {
         broker: None,
         topic: StatusUpdate::Keep,
         backlog: StatusUpdate::Keep,
-        count: None,
-        replay_topic_inputs: None,
-        replay_topics: None,
-        auto_replay: StatusUpdate::Keep,
+        stages: Stages::default(),
         sources: None,
         group_configs: None,
         retained_by: StatusUpdate::Keep,
@@ -311,6 +301,15 @@ fn plan_with_state(
     } else {
         None
     };
+    let replay_topic_inputs =
+        replayable::replay_topic_inputs(object, &kafka.state(), hold.is_none(), strimzi).map(
+            |inputs| {
+                Box::new(replay_topic::Inputs {
+                    starts_at_latest: starts_at_latest(kafka),
+                    ..*inputs
+                })
+            },
+        );
 
     Plan {
         actions,
@@ -318,21 +317,7 @@ fn plan_with_state(
         broker,
         topic,
         backlog,
-        count,
-        auto_replay: StatusUpdate::Keep,
-        replay_topic_inputs: replayable::replay_topic_inputs(
-            object,
-            &kafka.state(),
-            hold.is_none(),
-            strimzi,
-        )
-        .map(|inputs| {
-            Box::new(replay_topic::Inputs {
-                starts_at_latest: starts_at_latest(kafka),
-                ..*inputs
-            })
-        }),
-        replay_topics: None,
+        stages: Stages::new(count, replay_topic_inputs),
         sources,
         group_configs,
         retained_by,

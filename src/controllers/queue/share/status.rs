@@ -98,9 +98,8 @@ fn build_at(
     status.topic = topic(status.topic, plan, applied);
     status.recording = recording(status.recording, plan, applied);
     status.backlog = plan.backlog.apply(status.backlog);
-    status.auto_replay = plan.auto_replay.apply(status.auto_replay);
     status.retained_by = plan.retained_by.apply(status.retained_by);
-    status.replay_topics = plan.replay_topics.clone().unwrap_or(status.replay_topics);
+    plan.stages.apply(object, &mut status);
     status.sources = plan.sources.clone().unwrap_or(status.sources);
     status.group_configs = group_configs(status.group_configs, plan, applied);
     status

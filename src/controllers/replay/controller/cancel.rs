@@ -3,13 +3,13 @@
 
 use super::runs::RunSlot;
 use super::{Guarded, ReconcileError, ReplayController, SHORT_REQUEUE};
-use crate::api::DLQReplay;
 use crate::api::outcome::Reason;
+use crate::api::{DLQReplay, QueueResource};
 use futures::future::BoxFuture;
 use kube::runtime::controller::Action;
 use kube::{Resource, ResourceExt};
 use parking_lot::Mutex;
-use redrive_core::engine::{Job, Requests};
+use redrive_core::engine::{Job, requests};
 use redrive_core::queue::Queue;
 use std::collections::HashMap;
 use std::sync::Arc;
@@ -104,11 +104,13 @@ impl ReplayController {
     pub(super) fn start_run(
         &self,
         object: DLQReplay,
+        dlq: &dyn QueueResource,
         queue: Queue,
         slot: RunSlot,
         job: Job,
-        requests: Requests,
     ) {
+        let is_held = self.context.replays.pause_holding(&object).is_some();
+        let requests = requests::from_spec(&object.spec, requests::dlq_state(Some(dlq)), is_held);
         let uid = object.uid().unwrap_or_default();
         self.runs
             .start(self.context.clone(), object, queue, slot, job, requests);
@@ -118,7 +120,8 @@ impl ReplayController {
     /// Passes the cached spec to a running replay without a reconcile, which may be blocked. A
     /// deletion counts as a cancel, because a paused replay writes no status that could fail.
     pub(super) fn forward_spec(&self, uid: &str) {
-        self.runs.apply_spec(uid, || self.find(uid));
+        let is_held = |started: &DLQReplay| self.context.replays.pause_holding(started).is_some();
+        self.runs.apply_spec(uid, || self.find(uid), is_held);
     }
 
     /// Returns `None` if the object is deleted, being deleted or recreated.

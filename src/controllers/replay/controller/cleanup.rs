@@ -9,7 +9,6 @@ use jiff::Timestamp;
 use kube::ResourceExt;
 use kube::api::{DeleteParams, Preconditions};
 use kube::runtime::controller::Action;
-use redrive_core::engine::requests;
 use redrive_core::start;
 use std::time::Duration;
 
@@ -58,9 +57,7 @@ impl ReplayController {
                 .await
             {
                 Ok(Some(job)) => {
-                    let requests =
-                        requests::from_spec(&object.spec, requests::dlq_state(Some(dlq)));
-                    self.start_run(object.clone(), queue, slot, job, requests);
+                    self.start_run(object.clone(), dlq, queue, slot, job);
                     return Ok(Action::requeue(RUNNING_REQUEUE));
                 }
                 Ok(None) => match start::may_have_sent(&queue, object).await {

@@ -15,8 +15,8 @@ use redrive_core::engine::{self, DlqState, Job, Requests};
 use redrive_core::queue::Queue;
 use redrive_core::queue::handle::SharedKafkaSpec;
 use std::collections::HashMap;
-use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, AtomicI64, Ordering};
+use std::sync::{Arc, OnceLock};
 use tokio::sync::{Notify, watch};
 use tokio::task::JoinSet;
 use tokio::time::{Duration, Instant};
@@ -53,6 +53,9 @@ struct RunHandle {
     requests: watch::Sender<Requests>,
     generation: Arc<AtomicI64>,
     kafka: SharedKafkaSpec,
+    canceled_by: Arc<OnceLock<String>>,
+    /// The object as the run began with it. The cache may not have its allowed pauses yet.
+    started: DLQReplay,
 }
 
 impl RunHandle {
@@ -63,7 +66,10 @@ impl RunHandle {
         });
     }
 
-    fn apply_spec(&self, object: &DLQReplay) {
+    fn apply_spec(&self, object: &DLQReplay, is_held: bool) {
+        if let Some(user) = object.canceled_by() {
+            self.canceled_by.get_or_init(|| user.into());
+        }
         self.generation.store(
             object.metadata.generation.unwrap_or_default(),
             Ordering::Relaxed,
@@ -73,7 +79,7 @@ impl RunHandle {
             cancel: current.cancel || object.spec.cancel,
             release: current.release,
             give_way: current.give_way,
-            ..requests::from_spec(&object.spec, current.dlq)
+            ..requests::from_spec(&object.spec, current.dlq, is_held)
         });
     }
 }
@@ -151,14 +157,19 @@ impl Runs {
     }
 
     /// Passes the latest spec to the replay if it is running. If `find` has none, that cancels it.
-    pub fn apply_spec(&self, uid: &str, find: impl FnOnce() -> Option<Arc<Guarded>>) {
+    pub fn apply_spec(
+        &self,
+        uid: &str,
+        find: impl FnOnce() -> Option<Arc<Guarded>>,
+        is_held: impl FnOnce(&DLQReplay) -> bool,
+    ) {
         // The lookup is made under the lock, so that an older spec cannot overtake a newer one.
         let entries = self.entries.lock();
         let Some(running) = entries.get(uid).and_then(|entry| entry.running.as_ref()) else {
             return;
         };
         match find().as_ref().map(|guarded| &guarded.0) {
-            Some(Ok(object)) => running.apply_spec(object),
+            Some(Ok(object)) => running.apply_spec(object, is_held(&running.started)),
             // If the object no longer deserializes, the last valid spec stays in effect.
             Some(Err(_)) => {}
             None => running.update_requests(|current| Requests {
@@ -288,6 +299,8 @@ impl Runs {
                 requests: requests_tx,
                 generation: generation.clone(),
                 kafka,
+                canceled_by: job.canceled_by.clone(),
+                started: object.clone(),
             },
         );
         let span = tracing::info_span!(parent: None, "replay", namespace = job.start.namespace, name = job.start.name);
@@ -428,6 +441,8 @@ mod tests {
                 requests,
                 generation: Arc::default(),
                 kafka: SharedKafkaSpec::default(),
+                canceled_by: Arc::default(),
+                started: object("a"),
             },
             received,
         )
@@ -451,7 +466,11 @@ mod tests {
                 runs.release();
             }
             assert!(received.borrow().release, "released first: {release_first}");
-            runs.apply_spec("uid of a", || updated(|spec| spec.suspend = true));
+            runs.apply_spec(
+                "uid of a",
+                || updated(|spec| spec.suspend = true),
+                |_| false,
+            );
             assert!(
                 received.borrow().release && received.borrow().suspend,
                 "further requests don't undo it"
@@ -472,15 +491,19 @@ mod tests {
         let (running, received) = running();
         runs.register(&slot, running);
         assert!(runs.set_dlq_state(&object("a"), DlqState::LosingDeadLetters));
-        runs.apply_spec("uid of a", || updated(|spec| spec.messages_per_second = 7));
+        runs.apply_spec(
+            "uid of a",
+            || updated(|spec| spec.messages_per_second = 7),
+            |_| false,
+        );
         let requests = Requests {
             per_second: 7,
             dlq: DlqState::LosingDeadLetters,
             ..Requests::default()
         };
         assert_eq!(*received.borrow(), requests);
-        runs.apply_spec("uid of a", || None);
-        runs.apply_spec("uid of a", || updated(|_| {}));
+        runs.apply_spec("uid of a", || None, |_| false);
+        runs.apply_spec("uid of a", || updated(|_| {}), |_| false);
         assert!(received.borrow().cancel, "a cancel is final");
     }
 

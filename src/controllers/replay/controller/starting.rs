@@ -20,7 +20,7 @@ use futures::FutureExt;
 use jiff::Timestamp;
 use kube::runtime::controller::Action;
 use kube::{Resource, ResourceExt};
-use redrive_core::engine::{self, requests};
+use redrive_core::engine;
 use redrive_core::queue::Queue;
 use redrive_core::start::{self, Decision, FreshScan, StartError};
 use std::ops::ControlFlow;
@@ -113,9 +113,7 @@ impl ReplayController {
         object: &DLQReplay,
         other: &str,
     ) -> Result<Action, ReconcileError> {
-        let remedy = self
-            .resume_command(other)
-            .map(|command| format!(". To resume that paused replay: {command}"));
+        let remedy = self.explain_pause(other);
         let message = format!(
             "DLQReplay {other} has not finished on the same group or dead-letter topic. This one \
              starts after it, or ends as SelectionChanged if any of its messages are sent by then{}",
@@ -136,12 +134,24 @@ impl ReplayController {
         Ok(Action::requeue(WAITING_REQUEUE))
     }
 
-    /// Returns the command that resumes the replay with this `namespace/name`, if it is paused.
-    fn resume_command(&self, replay: &str) -> Option<String> {
+    /// Says how to get past the replay with this `namespace/name`, if it is paused.
+    fn explain_pause(&self, replay: &str) -> Option<String> {
         let (namespace, name) = replay.split_once('/')?;
         let found = self.objects.get(namespace, name)?;
-        let is_paused = found.0.as_ref().is_ok_and(|replay| replay.spec.suspend);
-        is_paused.then(|| format!("kubectl redrive resume {name} -n {namespace}"))
+        let other = found.0.as_ref().ok()?;
+        match self.context.replays.pause_holding(other) {
+            // Automatic replay cancels its run by itself.
+            Some(_) if other.auto_replay_run().is_some() => None,
+            Some(pause) => Some(format!(
+                ". That replay is {pause}, so this one waits until the queue is resumed or that \
+                 replay is canceled"
+            )),
+            None => other.spec.suspend.then(|| {
+                format!(
+                    ". To resume that paused replay: kubectl redrive resume {name} -n {namespace}"
+                )
+            }),
+        }
     }
 
     /// Continues with the object whose status names the approver.
@@ -261,6 +271,7 @@ impl ReplayController {
             job.prior_pace = status.pace.clone();
         } else {
             status.pace = None;
+            status.allowed_pauses = self.allowed_pauses(object);
             job.start.queue_uid = dlq.object_meta().uid.clone();
         }
         let since = crate::api::Time(report::whole_second(Timestamp::now()));
@@ -292,8 +303,7 @@ impl ReplayController {
         }
 
         self.objects.backoff.reset(&object);
-        let requests = requests::from_spec(&object.spec, requests::dlq_state(Some(dlq)));
-        self.start_run(object, queue.clone(), slot, job, requests);
+        self.start_run(object, dlq, queue.clone(), slot, job);
         Ok(Action::requeue(RUNNING_REQUEUE))
     }
 

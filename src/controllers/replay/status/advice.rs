@@ -8,8 +8,8 @@ use super::report;
 use crate::api::outcome::Reason;
 use crate::api::text::pluralize;
 use crate::api::{
-    Advice, DLQReplay, DLQReplayStatus, FIELD_MANAGER_FLAG, Leftovers, NextStep, NextStepType,
-    QueueKind, clip, conditions, replay_status,
+    Action, Advice, DLQReplay, DLQReplayStatus, FIELD_MANAGER_FLAG, Leftovers, NextStep,
+    NextStepType, QueueKind, clip, conditions, replay_status,
 };
 use jiff::Timestamp;
 use kube::ResourceExt;
@@ -66,7 +66,8 @@ pub fn set_outcome(
 
 fn sentences(replay: &DLQReplay, advice: &Advice) -> Vec<String> {
     let progress = replay_status::progress(replay);
-    let mut sentences = Vec::new();
+    let pause = replay.holding_pause();
+    let mut sentences = Vec::from_iter(pause.map(|pause| format!("The queue is {pause}")));
     let is_about_returns = matches!(
         replay_status::reason(replay),
         Some(Reason::MessagesReturned | Reason::WithinTolerance)
@@ -139,10 +140,17 @@ fn without_plugin(replay: &DLQReplay, step: &NextStep) -> Option<String> {
     let progress = replay_status::progress(replay);
     let is_in_ledger = progress.sent + progress.uncertain + progress.dismissed.unwrap_or(0) > 0;
     Some(match step.type_ {
-        NextStepType::Resume => format!(
-            ", or kubectl patch dlqreplay {name} -n {namespace} {FIELD_MANAGER_FLAG} --type merge \
-             -p \"spec: {{suspend: false}}\""
-        ),
+        NextStepType::Resume => {
+            let (name, change) = match replay.holding_pause() {
+                Some(pause) => (&pause.name, "cancel: true"),
+                None if replay.spec.action == Action::Pause => (&name, "cancel: true"),
+                None => (&name, "suspend: false"),
+            };
+            format!(
+                ", or kubectl patch dlqreplay {name} -n {namespace} {FIELD_MANAGER_FLAG} --type \
+                 merge -p \"spec: {{{change}}}\""
+            )
+        }
         NextStepType::SendRest if replay.spec.reopen => return None,
         NextStepType::SendRest if is_in_ledger => {
             let timeout = replay_status::longer_step_timeout(replay)

@@ -1,7 +1,9 @@
 //! Pure functions that build a DLQReplay's status from a snapshot of its run.
 
+use crate::api::DLQReplay;
 use crate::api::outcome::{self, Reason};
 use crate::api::{self, DLQReplayStatus, PartitionRanges, Progress, StepVerdict, Time, conditions};
+use crate::controllers::replay_cache::ReplayCache;
 use crate::kafka::offset_set::PartitionSets;
 use jiff::Timestamp;
 use redrive_core::backlog::parse_offsets;
@@ -45,6 +47,17 @@ pub fn set_outcome(
     if reason.is_final() {
         status.completion_time.get_or_insert(Time(now));
     }
+}
+
+/// Names the pause that holds the replay, once the replay has stopped for it.
+pub fn set_pause(
+    status: &mut DLQReplayStatus,
+    replays: &ReplayCache,
+    object: &DLQReplay,
+    reason: Reason,
+) {
+    let pause = (reason == Reason::Suspended).then(|| replays.pause_holding(object));
+    status.pause = pause.flatten().map(Box::new);
 }
 
 /// Sets the `Previewed` condition.

@@ -235,6 +235,8 @@ impl StatusWriter {
             if snapshot.reason.is_final() {
                 watch::begin(&mut status, snapshot);
             }
+            let replays = &self.context.replays;
+            report::set_pause(&mut status, replays, &self.object, snapshot.reason);
             advice::set_outcome(
                 &mut status,
                 &self.object,

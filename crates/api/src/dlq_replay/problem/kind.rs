@@ -216,6 +216,9 @@ problems! {
 
     // Problems that stop any replay.
 
+    /// Automatic replay starts no run during a pause, so this concerns only users.
+    Paused: Replay, Guards, Waits,
+        remedies: [Manual("ask whoever paused the queue to resume it")];
     TargetIsDeadLetterTopic: Replay, Blocks, Waits,
         remedies: [ANOTHER_TARGET];
     OtherReaders: Replay, Blocks, Waits;

@@ -23,6 +23,7 @@ pub struct PreviewRequest<'a> {
     pub replaces_earlier: bool,
     /// The replay that is running on the same dead-letter topic, if any.
     pub running_replay: Option<&'a str>,
+    pub pause: Option<&'a api::Pause>,
     /// Whether automatic replay asked for the preview, so that no user reads its warnings.
     pub is_automatic: bool,
 }

@@ -87,6 +87,7 @@ const RULES: &[Rule] = &[
 
 /// The rules that run only if at least one message is selected.
 const RULES_IF_SELECTED: &[Rule] = &[
+    safety::paused,
     safety::target_is_dead_letter_topic,
     readers::other_readers,
     groups::dead_letters_would_be_lost,

@@ -43,6 +43,7 @@ fn planned_for(
         earlier: None,
         replaces_earlier: false,
         running_replay: None,
+        pause: None,
         is_automatic,
     };
     plan(&request, observed).expect("a plan")

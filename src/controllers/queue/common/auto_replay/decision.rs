@@ -23,6 +23,7 @@ pub struct Inputs<'a> {
     /// The queue's replays and dismissals, sorted by run. They are read only if [`has_work`].
     pub replays: &'a [ReplaySummary],
     pub is_ready: bool,
+    pub is_paused: bool,
     /// Whether the group has members, or `None` if that is unknown.
     pub has_consumer: Option<bool>,
     pub now: Millis,
@@ -76,9 +77,14 @@ pub fn decide(inputs: &Inputs<'_>) -> Decision {
         status.holds.retain(runs::outlasts_spec);
     }
 
+    // The run that a pause has canceled says nothing about the consumer.
+    if inputs.is_paused {
+        reset_backoff(&mut status);
+    }
+
     let reserved = reserved(inputs);
     let mut decision = Decision {
-        cancel: to_cancel(object, replays, &reserved),
+        cancel: to_cancel(inputs, &reserved),
         delete: runs::outdated(replays),
         ..Decision::default()
     };
@@ -276,15 +282,14 @@ fn reset_backoff(status: &mut AutoReplayStatus) {
 ///
 /// An automatic replay yields to a user's, which would otherwise wait for it and then find its
 /// messages already sent.
-fn to_cancel(
-    object: &dyn QueueResource,
-    replays: &[ReplaySummary],
-    reserved: &PartitionSets,
-) -> Vec<String> {
+fn to_cancel(inputs: &Inputs<'_>, reserved: &PartitionSets) -> Vec<String> {
+    let Inputs {
+        object, replays, ..
+    } = *inputs;
     let has_user_replay = replays
         .iter()
         .any(|replay| replay.run.is_none() && replay.is_active());
-    let stops_all = object.auto_replay().is_none() || object.is_suspended() || has_user_replay;
+    let stops_all = object.auto_replay().is_none() || is_stopped(inputs) || has_user_replay;
 
     let running = replays
         .iter()
@@ -292,6 +297,10 @@ fn to_cancel(
     let in_the_way = running
         .filter(|replay| stops_all || replay.dead_letters.intersection(reserved).count() > 0);
     in_the_way.map(|replay| replay.name.clone()).collect()
+}
+
+fn is_stopped(inputs: &Inputs<'_>) -> bool {
+    inputs.is_paused || inputs.object.is_suspended()
 }
 
 /// Returns when automatic replay counts as overdue, which is `maxDelay` after it began to wait.
@@ -305,7 +314,7 @@ fn overdue_time(
     summary: &OpenSummary,
     overdue_at: Option<Millis>,
 ) -> Option<Time> {
-    if inputs.object.is_suspended() {
+    if is_stopped(inputs) {
         return None;
     }
     match overdue_at {
@@ -325,6 +334,9 @@ fn state(
     health: Health,
     next: Option<NextRun>,
 ) -> (State, Option<String>) {
+    if inputs.is_paused {
+        return (State::Paused, None);
+    }
     if inputs.object.is_suspended() {
         return (State::Suspended, None);
     }

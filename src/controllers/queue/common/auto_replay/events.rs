@@ -53,6 +53,7 @@ pub fn publish(
             State::WaitingForConsumer
             | State::WaitingForReplay
             | State::QueueNotReady
+            | State::Paused
             | State::Suspended => {
                 tracing::info!(
                     namespace,

@@ -47,6 +47,7 @@ pub fn describe(status: &AutoReplayStatus) -> String {
         State::QueueNotReady => "the queue is not Ready, or its group or ledger cannot be read. \
                                  See the Ready and Degraded conditions"
             .into(),
+        State::Paused => "the queue is paused, so nothing is replayed. See status.pause".into(),
         State::Suspended => "spec.suspend is set, so nothing is replayed".into(),
     }
 }

@@ -24,6 +24,7 @@ struct ReconcileCase {
     /// What the next run holds.
     holds: Vec<Hold>,
     is_ready: bool,
+    is_paused: bool,
     has_consumer: Option<bool>,
     now: Millis,
 }
@@ -57,6 +58,7 @@ impl ReconcileCase {
             replays: Vec::new(),
             holds: Vec::new(),
             is_ready: true,
+            is_paused: false,
             has_consumer: Some(true),
             now: 30 * MINUTE,
         }
@@ -83,6 +85,7 @@ impl ReconcileCase {
             count,
             replays: &self.replays,
             is_ready,
+            is_paused: self.is_paused,
             has_consumer,
             now,
         });
@@ -575,4 +578,20 @@ fn prompt_keeps_its_key_until_a_message_is_about_to_expire() {
         case.replays.extend(prompt("true", None, 0));
         assert_eq!(case.reconcile().1.cancel, ["orders-auto-1"]);
     }
+}
+
+#[test]
+fn pause_cancels_the_run_and_costs_no_backoff() {
+    let mut case = ReconcileCase::new(&[(0, 5)]);
+    assert!(case.reconcile().1.create.is_some());
+    case.is_paused = true;
+    let (status, decision) = case.reconcile();
+    assert_eq!((status.state, decision.cancel.len()), (State::Paused, 1));
+
+    let status = case.run(Reason::Cancelled, 0);
+    assert_eq!((status.stopped_runs, status.overdue_time), (0, None));
+    case.now += 60 * MINUTE;
+    assert!(case.reconcile().1.create.is_none());
+    case.is_paused = false;
+    assert!(case.reconcile().1.create.is_some());
 }

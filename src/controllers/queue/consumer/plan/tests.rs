@@ -1,6 +1,7 @@
 use super::super::observe::ClusterInfo;
 use super::*;
 use crate::api::{DeadLetterFormat, conditions};
+use crate::controllers::queue::common::observe::snapshot::OpenCount;
 use crate::controllers::queue::common::observe::snapshot::{BacklogStats, OpenSummary};
 use crate::kafka::admin::{ConfigChange, Configs, Operations, Topic, TransactionAccess};
 use crate::kafka::share_groups::GroupKind;

@@ -161,7 +161,7 @@ impl ShareQueueController {
         let applied = self.apply(object, plan).await?;
         self.report(object, object.status.as_ref(), plan, &applied)
             .await?;
-        let delay = self.requeue_delay(object, plan, &applied, None);
+        let delay = self.requeue_delay(object, plan, &applied);
         let has_failed = applied.failure.is_some() || plan.requeue == Requeue::BackOff;
         Ok(Action::requeue(if has_failed {
             delay
