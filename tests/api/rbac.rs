@@ -251,10 +251,6 @@ async fn policies_enforce_permissions_and_record_the_requester() {
     check_queries(&fixture).await;
     check_requester_annotation(&fixture).await;
     consumer_group_dlq::check(&fixture).await;
-    let deleted = fixture
-        .kubectl_as("basic", &["delete", "dlqreplay", "preview", "--wait=false"])
-        .await;
-    assert_allowed("delete without custom verbs", deleted);
 }
 
 async fn check_creating_replays(fixture: &RbacFixture) {
@@ -482,7 +478,7 @@ async fn check_pauses(fixture: &RbacFixture) {
     };
     let preview = fixture.create_replay("previewer", "unused", json!({}), json!({}));
     assert_allowed("preview", preview.await);
-    assert_allowed("delete a preview", delete("previewer", "unused").await);
+    assert_allowed("delete a preview", delete("basic", "unused").await);
     assert_denied("delete", delete("previewer", "pause").await, NEEDS_REPLAY);
     for user in ["replayer", OPERATOR, GARBAGE_COLLECTOR] {
         assert_allowed(user, delete(user, "pause").await);

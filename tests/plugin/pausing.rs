@@ -177,6 +177,7 @@ async fn pause_needs_no_kafka_and_says_if_it_names_no_queue() {
     let name = "kr-pause-cg";
     let queue = Queue::start(name, QueueKind::ConsumerGroupDLQ).await;
     let (scenario, user) = (&queue.scenario, User::in_namespace(name).await);
+    queue.fill(3, 1).await;
     let missing_secret = json!({"tls": {"clientSecret": {"name": "absent"}}});
     queue
         .patch(json!({"kafka": missing_secret, "suspend": true}))

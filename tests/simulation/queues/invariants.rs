@@ -259,8 +259,14 @@ impl World<Queues> {
                 let (kind, resource, name) = key;
                 if is_removed && (kind == Resource::Group || manages_topic) {
                     let is_set = self.is_set(kind, &resource, &name);
+                    // A topic that was recreated meanwhile has Redrive's own retention, which no
+                    // spec here asks for.
+                    let default = ShareGroupDLQ::DEFAULT_RETENTION.as_millis().to_string();
+                    let topic = self.kafka.topics.get(&resource);
+                    let has_default = name == "retention.ms"
+                        && topic.is_some_and(|topic| topic.configs.get(&name) == Some(&default));
                     assert!(
-                        !is_set,
+                        !is_set || has_default,
                         "convergence: {name} was removed from the spec but is still set on \
                          {resource}"
                     );
