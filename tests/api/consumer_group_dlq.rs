@@ -325,7 +325,8 @@ async fn kubectl_prints_columns() {
         assert_eq!(
             rows[0],
             [
-                "NAME", "READY", "GROUP", "TOPIC", "FORMAT", "OPEN", "REASON", "AGE", "FAILING%"
+                "NAME", "READY", "GROUP", "TOPIC", "FORMAT", "OPEN", "REASON", "AGE", "FAILING%",
+                "AUTO"
             ],
             "{table}"
         );

@@ -645,7 +645,8 @@ async fn kubectl_prints_columns_and_explains_fields() {
         assert_eq!(
             rows[0],
             [
-                "NAME", "READY", "GROUP", "TOPIC", "OPEN", "SINCE", "REASON", "AGE", "FAILING%"
+                "NAME", "READY", "GROUP", "TOPIC", "OPEN", "SINCE", "REASON", "AGE", "FAILING%",
+                "AUTO"
             ],
             "{table}"
         );

@@ -22,6 +22,20 @@ async function waitingMessagesNeedNoAttention() {
   await user.audit("waiting");
 }
 
+async function queueIsPausedAndResumed() {
+  await user.open(`/queues/${NAME}/${NAME}`);
+  await user.press("Pause replays");
+  await user.type("Reason, for your colleagues", "INC-42 <b>", "Enter");
+  await user.sees(`aused by ${NAME}`, "INC-42 <b>");
+  await user.audit("paused");
+  await user.open("/");
+  await user.sees(`Paused by ${NAME}`, "INC-42 <b>");
+  await user.audit("paused-list");
+  await user.open(`/queues/${NAME}/${NAME}`);
+  await user.press("Resume replays");
+  await user.sees("Next run in", "Pause replays");
+}
+
 async function openPagesReserveTheirMessages() {
   const reserved = async () => (await get(`dlqreplay -n ${NAME}`)).items.filter(({ metadata }) => !["false", undefined].includes(metadata.annotations?.["redrive.dev/reserve"]));
   for (const [button, text] of [["Edit this message…", "Preview the edit"], ["Replay this message…", "This is a preview"]]) {
@@ -81,6 +95,7 @@ async function activityFoldsAutomaticRuns() {
 
 flow(
   waitingMessagesNeedNoAttention,
+  queueIsPausedAndResumed,
   openPagesReserveTheirMessages,
   overtakenPreviewGoesOnWithTheRest,
   parkedTagListsTheMessage,

@@ -147,6 +147,12 @@ tests:
   - {series: 'redrive_auto_replay_waiting_messages{name="suspended"}', values: 5x60}
   - {series: 'redrive_oldest_manual_timestamp_seconds{name="suspended"}', values: 0x60}
   - {series: 'redrive_queue_suspended{name="suspended",reason="Suspended"}', values: 1x60}
+  - {series: 'redrive_oldest_open_timestamp_seconds{name="paused"}', values: -400000x60}
+  - {series: 'redrive_auto_replay_waiting_messages{name="paused"}', values: 5x60}
+  - {series: 'redrive_unconfirmed_messages{name="paused"}', values: 4x60}
+  - {series: 'redrive_auto_replay_unconfirmed_messages{name="paused"}', values: 4x60}
+  - {series: 'redrive_queue_paused{name="paused"}', values: 1x60}
+  - {series: 'redrive_queue_paused{name="outage"}', values: 0x60}
   - {series: 'redrive_parked_messages{name="poison"}', values: 0x30 1x30}
   - {series: 'redrive_open_messages{name="poison"}', values: 5x30 6x30}
   - {series: 'redrive_auto_replay_waiting_messages{name="poison"}', values: 5x60}
@@ -160,6 +166,8 @@ tests:
     exp_samples:
     - {value: 1, labels: '{alertname="RedriveDeadLettersWaiting",name="unselected"}'}
     - {value: 1, labels: '{alertname="RedriveDeadLettersWaiting",name="suspended"}'}
+    - {value: 1, labels: '{alertname="RedriveDeadLettersWaiting",name="paused"}'}
+    - {value: 1, labels: '{alertname="RedriveMessagesUnconfirmed",name="paused"}'}
     - {value: 1, labels: '{alertname="RedriveMessagesParked",name="poison"}'}
     - {value: 1, labels: '{alertname="RedriveAutoReplayBlocked",name="blocked"}'}
 
