@@ -5,6 +5,7 @@ use super::user::{User, assert_contains, contains_phrase, suggested_command};
 use crate::compat::dashboard::Dashboard;
 use crate::compat::queue::Queue;
 use crate::support::{Operator, Scenario, accept, message, reason, until};
+use kube::ResourceExt;
 use redrive::api::{DLQReplay, QueueKind};
 use serde_json::{Value, json};
 
@@ -91,6 +92,9 @@ async fn automatic_replay_stands_still_through_a_prompt_a_dismissal_and_a_restar
     .await;
     until("the rest", || sent(&scenario, 100), |sent| *sent >= 99).await;
     assert_eq!(times_sent(&scenario, 100).await[..99], [1; 99]);
+    for run in runs(&scenario).await {
+        scenario.until_finished(&run.name_any()).await;
+    }
     user.expect_output(&format!("resume {name}"), 1, &["is not paused"])
         .await;
 
