@@ -6,6 +6,7 @@
 use std::hash::Hash;
 use std::sync::Arc;
 use std::time::{Duration, Instant};
+use tokio::sync::{Mutex, OwnedMutexGuard};
 
 /// With default settings, an entry that is still needed is used more often than this.
 const IDLE_TIMEOUT: Duration = Duration::from_mins(15);
@@ -55,20 +56,74 @@ impl<K: Eq + Hash + Send + Sync + 'static, V: Clone + Send + Sync + 'static> Idl
     }
 }
 
-/// Callers queue on this lock. Moka's own asynchronous cache panics a caller after 200 others were
-/// cancelled ahead of it.
-type FetchSlot<V> = Arc<tokio::sync::Mutex<Option<(Instant, V)>>>;
+/// One value that callers share until it expires. Clones share it too.
+///
+/// Callers queue on a lock, because moka's own asynchronous cache panics a caller after 200 others
+/// were canceled ahead of it.
+#[derive(Clone)]
+pub struct Slot<V>(Arc<Mutex<Option<Expiring<V>>>>);
+
+struct Expiring<V> {
+    value: V,
+    expires_at: Instant,
+}
+
+pub enum Lookup<V> {
+    Fresh(V),
+    Stale(Refresh<V>),
+}
+
+/// One caller's turn to fetch a slot's value. The others wait until it stores one or gives up.
+pub struct Refresh<V>(OwnedMutexGuard<Option<Expiring<V>>>);
+
+impl<V> Default for Slot<V> {
+    fn default() -> Self {
+        Self(Arc::default())
+    }
+}
+
+impl<V: Clone> Slot<V> {
+    pub async fn look_up(&self) -> Lookup<V> {
+        let guard = self.0.clone().lock_owned().await;
+        match &*guard {
+            Some(entry) if Instant::now() < entry.expires_at => Lookup::Fresh(entry.value.clone()),
+            _ => Lookup::Stale(Refresh(guard)),
+        }
+    }
+
+    /// Changes the value, if there is one, and leaves its expiry alone.
+    pub async fn update(&self, change: impl FnOnce(&mut V)) {
+        if let Some(entry) = &mut *self.0.lock().await {
+            change(&mut entry.value);
+        }
+    }
+}
+
+impl<V: Clone> Refresh<V> {
+    /// Returns the value that has expired.
+    pub fn previous(&self) -> Option<&V> {
+        self.0.as_ref().map(|entry| &entry.value)
+    }
+
+    pub fn store(mut self, value: V, ttl: Duration) -> V {
+        *self.0 = Some(Expiring {
+            value: value.clone(),
+            expires_at: Instant::now() + ttl,
+        });
+        value
+    }
+}
 
 /// A short-lived cache that merges concurrent requests. Objects are reconciled together, and many
 /// of them name the same Secret.
 ///
-/// Clones share the entries. Errors are cached like any other value.
+/// Clones share the entries.
 #[derive(Clone)]
 pub struct Cache<K, V> {
-    slots: IdleCache<K, FetchSlot<V>>,
+    slots: IdleCache<K, Slot<V>>,
 }
 
-impl<K: Eq + Hash + Send + Sync + 'static, V: Send + 'static> Default for Cache<K, V> {
+impl<K: Eq + Hash + Send + Sync + 'static, V: Clone + Send + 'static> Default for Cache<K, V> {
     fn default() -> Self {
         Self {
             slots: IdleCache::default(),
@@ -77,19 +132,17 @@ impl<K: Eq + Hash + Send + Sync + 'static, V: Send + 'static> Default for Cache<
 }
 
 impl<K: Eq + Hash + Send + Sync + 'static, V: Clone + Send + 'static> Cache<K, V> {
-    /// Returns the cached value if it is fresh, or else the result of `fetch`. Concurrent callers
-    /// wait for that result.
+    pub fn slot(&self, key: K) -> Slot<V> {
+        self.slots.get_or_insert_with(key, Slot::default)
+    }
+
+    /// Returns the value of the last second, or else the result of `fetch`. Concurrent callers wait
+    /// for that result, and share it even if it is an error.
     pub async fn get_or_fetch(&self, key: K, fetch: impl Future<Output = V>) -> V {
-        let slot = self.slots.get_or_insert_with(key, FetchSlot::default);
-        let mut slot = slot.lock().await;
-        if let Some((fetched_at, value)) = &*slot
-            && fetched_at.elapsed() < TTL
-        {
-            return value.clone();
+        match self.slot(key).look_up().await {
+            Lookup::Fresh(value) => value,
+            Lookup::Stale(refresh) => refresh.store(fetch.await, TTL),
         }
-        let value = fetch.await;
-        *slot = Some((Instant::now(), value.clone()));
-        value
     }
 }
 

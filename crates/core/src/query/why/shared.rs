@@ -5,10 +5,10 @@
 
 use super::Analysis;
 use crate::api::Selection;
+use crate::cache::{Lookup, Slot};
 use crate::query::error::QueryError;
 use std::collections::VecDeque;
 use std::sync::Arc;
-use tokio::sync::Mutex;
 use tokio::time::{Duration, Instant};
 
 const REUSE_FACTOR: u32 = 10;
@@ -17,8 +17,7 @@ const MAX_REUSE: Duration = Duration::from_secs(30);
 /// A page asks about the open messages, about its period, and about what has returned.
 const MAX_SELECTIONS: usize = 4;
 
-/// Holds the latest analysis of one selection, and when it expires.
-type AnalysisSlot = Arc<Mutex<Option<(Arc<Analysis>, Instant)>>>;
+type AnalysisSlot = Slot<Arc<Analysis>>;
 
 /// The analyses of one queue, the one that was asked for last at the back.
 #[derive(Default)]
@@ -31,18 +30,15 @@ impl SharedAnalyses {
         selection: Selection,
         analyze: impl Future<Output = Result<Analysis, QueryError>>,
     ) -> Result<Arc<Analysis>, QueryError> {
-        let slot = self.slot(selection);
-        let mut latest = slot.lock().await;
-        if let Some((analysis, expires)) = &*latest
-            && Instant::now() < *expires
-        {
-            return Ok(analysis.clone());
-        }
+        let refresh = match self.slot(selection).look_up().await {
+            Lookup::Fresh(analysis) => return Ok(analysis),
+            Lookup::Stale(refresh) => refresh,
+        };
         let started = Instant::now();
         let analysis = Arc::new(analyze.await?);
-        let reuse = (started.elapsed() * REUSE_FACTOR).clamp(MIN_REUSE, MAX_REUSE);
-        *latest = Some((analysis.clone(), started + reuse));
-        Ok(analysis)
+        let duration = started.elapsed();
+        let reuse = (duration * REUSE_FACTOR).clamp(MIN_REUSE, MAX_REUSE);
+        Ok(refresh.store(analysis, reuse.saturating_sub(duration)))
     }
 
     fn slot(&self, selection: Selection) -> AnalysisSlot {

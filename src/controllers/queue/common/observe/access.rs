@@ -6,13 +6,12 @@ use crate::kafka::TopicId;
 use crate::kafka::admin::share_groups::Reader;
 use crate::kafka::admin::{Admin, AdminError, TopicLookup, TransactionAccess};
 use crate::kafka::settings::Settings;
-use redrive_core::cache::IdleCache;
+use redrive_core::cache::{Cache, Lookup, Slot};
 use redrive_core::queue::internal_topics::name_ledger_manager;
 use redrive_core::queue::replayable::Prerequisites;
 use std::collections::BTreeSet;
 use std::sync::Arc;
-use tokio::sync::Mutex;
-use tokio::time::{Duration, Instant};
+use std::time::Duration;
 
 /// Covers the reconciles of one resync.
 const SHARED_TTL: Duration = Duration::from_secs(10);
@@ -22,30 +21,12 @@ const QUEUE_TTL: Duration = Duration::from_mins(10);
 /// the Kafka controller.
 const TIMEOUT: Duration = Duration::from_secs(3);
 
-struct CachedAccess<T> {
-    /// When the check last ran.
-    checked_at: Option<Instant>,
-    /// The last successful result.
-    value: Option<T>,
-}
-
-impl<T> Default for CachedAccess<T> {
-    fn default() -> Self {
-        Self {
-            checked_at: None,
-            value: None,
-        }
-    }
-}
-
-type AccessSlot<T> = Arc<Mutex<CachedAccess<T>>>;
-
 /// Clones share the results.
 #[derive(Clone, Default)]
 pub struct AccessCache {
-    connections: IdleCache<Settings, AccessSlot<Arc<Prerequisites>>>,
-    queues: IdleCache<(Settings, TopicId), AccessSlot<TransactionAccess>>,
-    readers: IdleCache<ReadersKey, AccessSlot<Vec<Reader>>>,
+    connections: Cache<Settings, Option<Arc<Prerequisites>>>,
+    queues: Cache<(Settings, TopicId), Option<TransactionAccess>>,
+    readers: Cache<ReadersKey, Vec<Reader>>,
 }
 
 #[derive(Clone, PartialEq, Eq, Hash)]
@@ -63,22 +44,14 @@ impl AccessCache {
         settings: &Settings,
         topics: BTreeSet<String>,
     ) -> Result<Vec<Reader>, AdminError> {
-        let slot = self.readers.get_or_insert_with(
-            ReadersKey {
-                settings: settings.clone(),
-                topics: topics.clone(),
-            },
-            AccessSlot::default,
-        );
-        let CachedAccess {
-            checked_at,
-            value: readers,
-        } = &mut *slot.lock().await;
-        if checked_at.is_none_or(|at| at.elapsed() >= SHARED_TTL) {
-            *readers = Some(admin.readers(&topics).await?);
-            *checked_at = Some(Instant::now());
-        }
-        Ok(readers.clone().unwrap_or_default())
+        let slot = self.readers.slot(ReadersKey {
+            settings: settings.clone(),
+            topics: topics.clone(),
+        });
+        Ok(match slot.look_up().await {
+            Lookup::Fresh(readers) => readers,
+            Lookup::Stale(refresh) => refresh.store(admin.readers(&topics).await?, SHARED_TTL),
+        })
     }
 
     /// Returns `None` until the checks have succeeded once. `topic` is the dead-letter topic.
@@ -91,9 +64,7 @@ impl AccessCache {
     ) -> Option<Arc<Prerequisites>> {
         let admin = context.clusters.admin(settings);
         let ledger = context.config.ledger();
-        let slot = self
-            .connections
-            .get_or_insert_with(settings.clone(), AccessSlot::default);
+        let slot = self.connections.slot(settings.clone());
         let read = async {
             Box::pin(Prerequisites::read(
                 &admin.with_retry_time(TIMEOUT),
@@ -102,17 +73,15 @@ impl AccessCache {
             .await
             .map(Arc::new)
         };
-        let mut prerequisites = refresh(&slot, SHARED_TTL, read).await?;
+        let mut prerequisites = check(&slot, SHARED_TTL, read).await?;
         // An ACL may name the queue's own transactional ID instead of the prefix.
         if prerequisites.transactions == TransactionAccess::IdDenied
             && prerequisites.ledger_denials.is_empty()
             && let Some(topic) = topic.found()
         {
-            let slot = self
-                .queues
-                .get_or_insert_with((settings.clone(), topic.id), AccessSlot::default);
+            let slot = self.queues.slot((settings.clone(), topic.id));
             let id = ledger.transactional_id(topic.id);
-            if let Some(access) = refresh(
+            if let Some(access) = check(
                 &slot,
                 QUEUE_TTL,
                 Box::pin(admin.transaction_access(&id, &ledger.topic)),
@@ -137,18 +106,22 @@ impl AccessCache {
     }
 }
 
-async fn refresh<T: Clone>(
-    slot: &AccessSlot<T>,
+/// A check that fails keeps the last result.
+async fn check<T: Clone>(
+    slot: &Slot<Option<T>>,
     ttl: Duration,
     read: impl Future<Output = Result<T, AdminError>>,
 ) -> Option<T> {
-    let CachedAccess { checked_at, value } = &mut *slot.lock().await;
-    if checked_at.is_none_or(|at| at.elapsed() >= ttl) {
-        match read.await {
-            Ok(fresh) => *value = Some(fresh),
-            Err(error) => tracing::warn!(%error, "cannot check whether Kafka permits replays"),
+    let refresh = match slot.look_up().await {
+        Lookup::Fresh(value) => return value,
+        Lookup::Stale(refresh) => refresh,
+    };
+    let value = match read.await {
+        Ok(value) => Some(value),
+        Err(error) => {
+            tracing::warn!(%error, "cannot check whether Kafka permits replays");
+            refresh.previous().cloned().flatten()
         }
-        *checked_at = Some(Instant::now());
-    }
-    value.clone()
+    };
+    refresh.store(value, ttl)
 }

@@ -6,7 +6,7 @@ use crate::kafka::admin::{Admin, AdminError, TopicLookup};
 use crate::kafka::settings::Settings;
 use crate::kafka::share_groups::GroupKind;
 use crate::ledger::LedgerSpec;
-use redrive_core::cache::IdleCache;
+use redrive_core::cache::{Cache, IdleCache, Lookup, Slot};
 use redrive_core::queue::loss::{BrokerAcls, BrokerSettings, broker_settings};
 use std::collections::{BTreeMap, BTreeSet, HashMap};
 use std::sync::Arc;
@@ -47,22 +47,13 @@ pub struct ClusterInventory {
 }
 
 type ReadResult = Result<Arc<ClusterInfo>, Arc<AdminError>>;
-type ClusterSlot = Arc<tokio::sync::Mutex<CacheEntry>>;
-
-#[derive(Default)]
-struct CacheEntry {
-    /// The last result and its expiry time.
-    info: Option<(Instant, ReadResult)>,
-    /// The last inventory and when it was read.
-    inventory: Option<(Instant, ClusterInventory)>,
-}
 
 /// Caches [`ClusterInfo`] for every cluster in use. Clones share the cache.
 #[derive(Clone, Default)]
 pub struct ClusterCache {
-    slots: IdleCache<Settings, ClusterSlot>,
-    /// Cluster IDs are kept outside the slots so that they stay available during a refresh or an
-    /// outage.
+    infos: Cache<Settings, ReadResult>,
+    inventories: Cache<Settings, ClusterInventory>,
+    /// Cluster IDs are kept apart so that they stay available during a refresh or an outage.
     ids: IdleCache<Settings, String>,
 }
 
@@ -70,47 +61,38 @@ impl ClusterCache {
     /// Failures are cached too, so an unreachable cluster costs one timeout rather than one per
     /// object.
     pub async fn get(&self, settings: &Settings, admin: &Admin, ledger: &LedgerSpec) -> ReadResult {
-        let slot = self.slot(settings);
-        let mut slot = slot.lock().await;
-        if let Some((expires_at, result)) = &slot.info
-            && Instant::now() < *expires_at
-        {
-            return result.clone();
-        }
+        let refresh = match self.infos.slot(settings.clone()).look_up().await {
+            Lookup::Fresh(result) => return result,
+            Lookup::Stale(refresh) => refresh,
+        };
         let started_at = Instant::now();
-        let result = Box::pin(read(settings, admin, ledger, &mut slot.inventory))
+        let inventory = self.inventories.slot(settings.clone());
+        let result = Box::pin(read(settings, admin, ledger, &inventory))
             .await
             .map(Arc::new)
             .map_err(Arc::new);
         if let Ok(info) = &result {
             self.ids.insert(settings.clone(), info.id.clone());
         }
-        slot.info = Some((
-            Instant::now() + ttl(&result, started_at.elapsed()),
-            result.clone(),
-        ));
-        result
+        let ttl = ttl(&result, started_at.elapsed());
+        refresh.store(result, ttl)
     }
 
     /// Adds a ledger that was created after the cached result was read.
     pub async fn set_ledger(&self, settings: &Settings, ledger: TopicId) {
-        let slot = self.slot(settings);
-        let mut slot = slot.lock().await;
-        if let Some((_, Ok(info))) = &mut slot.info
-            && info.ledger.is_none()
-        {
-            Arc::make_mut(info).ledger = Some(ledger);
-        }
+        let add_ledger = |result: &mut ReadResult| {
+            if let Ok(info) = result
+                && info.ledger.is_none()
+            {
+                Arc::make_mut(info).ledger = Some(ledger);
+            }
+        };
+        self.infos.slot(settings.clone()).update(add_ledger).await;
     }
 
     /// Returns the ID of the cluster behind these settings, if it was ever reached.
     pub fn cluster_id(&self, settings: &Settings) -> Option<String> {
         self.ids.get(settings)
-    }
-
-    fn slot(&self, settings: &Settings) -> ClusterSlot {
-        self.slots
-            .get_or_insert_with(settings.clone(), ClusterSlot::default)
     }
 }
 
@@ -128,7 +110,7 @@ async fn read(
     settings: &Settings,
     admin: &Admin,
     ledger: &LedgerSpec,
-    inventory: &mut Option<(Instant, ClusterInventory)>,
+    inventory: &Slot<ClusterInventory>,
 ) -> Result<ClusterInfo, AdminError> {
     let cluster = admin.cluster().await?;
     let brokers = broker_settings(admin).await?;
@@ -138,13 +120,11 @@ async fn read(
         .into_iter()
         .map(|group| (group.id, group.kind))
         .collect();
-    let inventory = match inventory {
-        Some((read_at, cached)) if read_at.elapsed() < INVENTORY_TTL => cached.clone(),
-        _ => {
-            let previous = inventory.as_ref().map(|(_, cached)| cached);
-            let fresh = read_inventory(admin, &groups, previous).await?;
-            *inventory = Some((Instant::now(), fresh.clone()));
-            fresh
+    let inventory = match inventory.look_up().await {
+        Lookup::Fresh(inventory) => inventory,
+        Lookup::Stale(refresh) => {
+            let fresh = read_inventory(admin, &groups, refresh.previous()).await?;
+            refresh.store(fresh, INVENTORY_TTL)
         }
     };
     let lookup = admin.topic(&ledger.topic).await?;
@@ -212,8 +192,7 @@ mod tests {
         let cache = ClusterCache::default();
         let settings = Settings::plaintext("kafka:9092");
         cache.ids.insert(settings.clone(), "c1".into());
-        let slot = cache.slot(&settings);
-        let _guard = slot.lock().await;
+        let _refresh = cache.infos.slot(settings.clone()).look_up().await;
         assert_eq!(cache.cluster_id(&settings).as_deref(), Some("c1"));
     }
 }
