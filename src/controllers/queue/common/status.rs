@@ -4,6 +4,7 @@ mod events;
 
 use super::auto_replay;
 use super::plan::checks::{Checks, is_pending};
+use super::reporter::Report;
 use crate::api::conditions::{self, ConditionStatus};
 use crate::api::{DlqReason as Reason, QueueResource, ShareGroupDLQStatus, Time};
 use crate::controllers::context::Context;
@@ -50,16 +51,14 @@ pub fn set_conditions(
     }
 }
 
-/// Publishes the changes from `current` to `status`. `is_retry` means that Kafka could not be
-/// observed.
-pub fn publish_events(
-    context: &Context,
-    object: &dyn QueueResource,
-    checks: &Checks,
-    current: Option<&ShareGroupDLQStatus>,
-    status: &ShareGroupDLQStatus,
-    is_retry: bool,
-) {
+/// Publishes the changes from the current status to the new one.
+pub fn publish_events(context: &Context, object: &dyn QueueResource, report: Report<'_>) {
+    let Report {
+        current,
+        status,
+        checks,
+        is_retry,
+    } = report;
     let condition = |type_| conditions::find(&status.conditions, type_);
     // A severe warning also appears in Ready, but its Event is published for Degraded.
     let reason = checks.ready().reason;

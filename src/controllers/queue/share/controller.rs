@@ -13,13 +13,12 @@ use crate::api::{QueueKind, ShareGroupDLQ, ShareGroupDLQStatus};
 use crate::controllers::context::Context;
 use crate::controllers::error::ReconcileError;
 use crate::controllers::queue::common::observe::CountService;
+use crate::controllers::queue::common::reporter::{Report, Reported, Reporter};
 use crate::controllers::queue::common::status::write_internal_error;
-use crate::controllers::queue::common::{auto_replay, until_next_resync};
 use crate::controllers::queue_cache::{QueueIndex, QueueKey, Target};
 use crate::controllers::runner::{Objects, Reconciler};
 use crate::controllers::supervisor::Supervised;
 use crate::runtime::ReconcileOutcome;
-use crate::runtime::object::is_missing;
 use kube::core::DeserializeGuard;
 use kube::runtime::controller::Action;
 use kube::runtime::reflector::ObjectRef;
@@ -36,14 +35,12 @@ type Guarded = DeserializeGuard<ShareGroupDLQ>;
 /// The limit on new specs being applied at once. With thousands of topics a broker takes
 /// milliseconds per change, so more would only queue up there, get retried, and look like drift.
 const MAX_NEW_SPECS: usize = 400;
-const MAX_STATUS_WRITES: usize = 32;
 
 /// The delay before checking that a change is visible in Kafka.
 const SHORT_REQUEUE: Duration = Duration::from_millis(300);
 
 /// How long busy brokers may take to make a change visible.
 const PROPAGATION_TIMEOUT: Duration = Duration::from_secs(8);
-const STATUS_TIMEOUT: Duration = Duration::from_secs(10);
 /// How long to wait for the initial lists.
 const SYNC_TIMEOUT: Duration = Duration::from_secs(10);
 
@@ -53,9 +50,7 @@ pub struct ShareQueueController {
     caches: Caches,
     states: ObjectStates,
     new_spec_permits: Semaphore,
-    status_write_permits: Semaphore,
-    /// The start time, to which all resyncs are aligned.
-    started_at: Instant,
+    reporter: Reporter,
     index: Arc<QueueIndex<ShareGroupDLQ>>,
     synced: OnceCell<()>,
 }
@@ -118,12 +113,11 @@ impl ShareQueueController {
         counts: CountService,
     ) -> Self {
         Self {
+            reporter: Reporter::new(context.clone()),
             context,
             caches: Caches::new(counts),
             states: ObjectStates::default(),
             new_spec_permits: Semaphore::new(MAX_NEW_SPECS),
-            status_write_permits: Semaphore::new(MAX_STATUS_WRITES),
-            started_at: Instant::now(),
             index,
             synced: OnceCell::new(),
             objects,
@@ -278,45 +272,27 @@ impl ShareQueueController {
         plan: &Plan,
         applied: &Applied,
     ) -> Result<bool, ReconcileError> {
-        let _events_guard = self.context.events.delay_for_status_write();
-        let _permit = self.status_write_permits.acquire().await;
-        // A process that lost the lease must not overwrite the new leader's status.
-        if !self.context.leadership.is_held() {
-            return Err(ReconcileError::LeaseLost);
-        }
-        match timeout(
-            STATUS_TIMEOUT,
-            Box::pin(status::report(
-                &self.context,
-                object,
-                current,
-                plan,
-                applied,
-            )),
-        )
-        .await
-        {
-            Ok(Ok(Some(written))) => {
-                self.states.record_status_write(&written);
-                Ok(true)
-            }
-            Ok(Ok(None)) => Ok(false),
-            // The object was deleted or recreated, or has a newer spec. The watch reports that.
-            Ok(Err(kube::Error::Api(status))) if is_missing(&status) || status.is_conflict() => {
-                Ok(false)
-            }
-            Ok(Err(error)) => Err(ReconcileError::StatusWriteFailed(Box::new(error))),
-            Err(_) => Err(ReconcileError::ApiTimeout),
-        }
+        let status = &status::build(object, plan, applied);
+        let report = Report {
+            current,
+            status,
+            checks: &status::final_checks(plan, applied),
+            is_retry: plan.requeue == Requeue::BackOff,
+        };
+        let write = Box::pin(status::write(&self.context, object, status));
+        // The watch reports whatever has made the object outdated.
+        let Reported::Written(written) = self.reporter.report(object, report, write).await? else {
+            return Ok(false);
+        };
+        self.states.record_status_write(&written);
+        Ok(true)
     }
 
     fn requeue_delay(&self, object: &ShareGroupDLQ, plan: &Plan, applied: &Applied) -> Duration {
         if applied.failure.is_some() || plan.requeue == Requeue::BackOff {
             return self.objects.backoff.next_delay(object);
         }
-        let interval = auto_replay::resync_interval(object, self.context.config.resync());
-        let resync = until_next_resync(interval, self.started_at.elapsed())
-            .min(plan.stages.next_run.unwrap_or(interval));
+        let resync = self.reporter.resync_delay(object, &plan.stages);
         if plan.requeue == Requeue::AwaitExternal {
             return self.objects.backoff.next_delay(object).min(resync);
         }

@@ -1,49 +1,20 @@
-//! Builds the status from the plan and its result, writes it if it changed, and publishes Events
-//! for changed conditions.
+//! Builds the status from the plan and its result, and writes it.
 
 use super::apply::Applied;
-use super::plan::{Checks, KafkaAction, Plan, Requeue};
+use super::plan::{Checks, KafkaAction, Plan};
 use crate::api::{
     BrokerStatus, Recording, ShareGroupDLQ, ShareGroupDLQStatus, Time, TopicOrigin, TopicStatus,
 };
 use crate::controllers::context::Context;
-use crate::controllers::queue::common::status::{count_failure, publish_events, set_conditions};
+use crate::controllers::queue::common::status::set_conditions;
 use crate::kafka::topic_id_text;
 use crate::runtime::apply_status;
 use kube::ResourceExt;
 use std::collections::BTreeSet;
 
-/// Writes the status with one server-side apply if it differs from `current`. Returns the object if
-/// it was written.
-pub async fn report(
-    context: &Context,
-    object: &ShareGroupDLQ,
-    current: Option<&ShareGroupDLQStatus>,
-    plan: &Plan,
-    applied: &Applied,
-) -> Result<Option<ShareGroupDLQ>, kube::Error> {
-    let checks = final_checks(plan, applied);
-    count_failure(context, &checks);
-    let status = build(object, plan, applied);
-    let written = if current == Some(&status) {
-        None
-    } else {
-        Some(write(context, object, &status).await?)
-    };
-    publish_events(
-        context,
-        object,
-        &checks,
-        current,
-        &status,
-        plan.requeue == Requeue::BackOff,
-    );
-    Ok(written)
-}
-
 /// The status lists what Redrive has changed in Kafka, so it is written even if the object was
 /// edited meanwhile. A former leader gets a conflict instead of replacing the list of a newer spec.
-async fn write(
+pub async fn write(
     context: &Context,
     object: &ShareGroupDLQ,
     status: &ShareGroupDLQStatus,
@@ -67,7 +38,7 @@ pub fn build(object: &ShareGroupDLQ, plan: &Plan, applied: &Applied) -> ShareGro
     build_at(object, plan, applied, &Time(jiff::Timestamp::now()))
 }
 
-fn final_checks(plan: &Plan, applied: &Applied) -> Checks {
+pub fn final_checks(plan: &Plan, applied: &Applied) -> Checks {
     match &applied.failure {
         Some((action, error)) => plan.checks.clone().after_failure(action, error),
         None => plan.checks.clone(),
