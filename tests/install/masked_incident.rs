@@ -254,9 +254,7 @@ impl Incident {
     }
 
     async fn log_outlives_the_objects(&self) {
-        self.user
-            .shell("kubectl delete dlqreplays --all --as previewer", 0)
-            .await;
+        self.user.shell("kubectl delete dlqreplays --all", 0).await;
         let declined = "was declined by approver: It drops the card del(.card)";
         let approved = format!("was approved by approver {RENAME} set the header ticket=…");
         self.user
