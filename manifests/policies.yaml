@@ -294,7 +294,7 @@ spec:
     reason: Forbidden
 ---
 # Source: redrive/templates/policies.yaml
-# This only warns, because a refusal would block a sync from Git and the deletion of a namespace.
+# This only warns, because a rejection would block a sync from Git and the deletion of a namespace.
 apiVersion: admissionregistration.k8s.io/v1
 kind: ValidatingAdmissionPolicy
 metadata:

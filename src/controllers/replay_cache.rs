@@ -93,7 +93,13 @@ impl ReplayCache {
 
     /// Returns the newest pause that keeps the replay from sending.
     pub fn pause_holding(&self, replay: &DLQReplay) -> Option<Pause> {
-        let if_holding = |pause: &DLQReplay| pause.as_pause().filter(|_| replay.is_held_by(pause));
+        let if_holding = |pause: &DLQReplay| {
+            if replay.is_held_by(pause) {
+                pause.as_pause()
+            } else {
+                None
+            }
+        };
         newest(self.read(ReplayKey::Pause(queue_of(replay)), if_holding))
     }
 

@@ -360,8 +360,10 @@ impl Run {
                 unsettled,
                 saw_all_failures: report.is_some_and(|report| report.sees_all_failures())
                     && is_certain,
-                canceled_by: (self.job.canceled_by.get().cloned())
-                    .filter(|_| reason == Reason::Cancelled),
+                canceled_by: match reason {
+                    Reason::Cancelled => self.job.canceled_by.get().cloned(),
+                    _ => None,
+                },
                 at: now(),
             };
             self.record_with_unconfirmed(vec![LedgerEntry::End(end)])

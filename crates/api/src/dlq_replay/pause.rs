@@ -107,14 +107,15 @@ impl DLQReplay {
     /// Returns the person who canceled the replay, or resumed the pause. The operator also cancels
     /// its own runs, to let a person go first.
     pub fn canceled_by(&self) -> Option<&str> {
-        let user = self.user(CANCELED_BY).filter(|_| self.spec.cancel)?;
+        let user = self.user(CANCELED_BY)?;
         let is_operator =
             self.auto_replay_run().is_some() && self.user(REPLAY_REQUESTED_BY) == Some(user);
-        (!is_operator).then_some(user)
+        (self.spec.cancel && !is_operator).then_some(user)
     }
 
     pub fn suspended_by(&self) -> Option<&str> {
-        self.user(SUSPENDED_BY).filter(|_| self.spec.suspend)
+        let user = self.user(SUSPENDED_BY)?;
+        self.spec.suspend.then_some(user)
     }
 
     fn user(&self, annotation: &str) -> Option<&str> {

@@ -111,9 +111,12 @@ fn brief_of_pause(pause: &DLQReplay) -> String {
 /// Puts who stopped a replay in place of the first part of its outcome, which says only that it
 /// stopped. Scripts keep the released words.
 fn with_user(outcome: String, verb: &str, user: Option<&str>, words: Words) -> String {
-    let Some(user) = user.filter(|_| words == Words::Screen && outcome != DECLINED) else {
+    let Some(user) = user else {
         return outcome;
     };
+    if words != Words::Screen || outcome == DECLINED {
+        return outcome;
+    }
     let counts = &outcome[outcome.find(", ").unwrap_or(outcome.len())..];
     format!("{verb} by {}{counts}", sanitize(short_user(user)))
 }

@@ -7,17 +7,19 @@ use crate::preview::plan::input::target_topic;
 use crate::queue::internal_topics::UncreatableTopic;
 use crate::queue::replayable::{TOO_OLD, Verification};
 
-/// Consumers of a dead-letter topic would mistake replayed records for dead letters written by the
-/// broker.
 /// An automatic run that meets a pause is held and then canceled, so it does not count as blocked.
 pub(super) fn paused(input: &RuleInput<'_>) -> Vec<Finding> {
-    let pause = input.request.pause.filter(|_| !input.request.is_automatic);
-    Vec::from_iter(pause.map(|pause| {
+    if input.request.is_automatic {
+        return Vec::new();
+    }
+    Vec::from_iter(input.request.pause.map(|pause| {
         let cause = format!("the queue is {pause}");
         Finding::new(ProblemKind::Paused, input.observed.scan.messages, cause)
     }))
 }
 
+/// Consumers of a dead-letter topic would mistake replayed records for dead letters written by the
+/// broker.
 pub(super) fn target_is_dead_letter_topic(input: &RuleInput<'_>) -> Vec<Finding> {
     let Some(topic) = target_topic(input.request.spec) else {
         return Vec::new();
