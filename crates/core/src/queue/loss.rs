@@ -275,12 +275,12 @@ impl LossInputs<'_> {
         })
     }
 
+    /// A partition without a leader can have no in-sync replica either, but brokers retry for it.
     fn below_min_in_sync(&self) -> Option<Loss> {
         let needed = usize::try_from(self.configs?.number(MIN_IN_SYNC)?).ok()?;
-        let partitions = self
-            .topic
-            .found()?
-            .format_partitions(|partition| partition.is_under_min_isr(needed))?;
+        let partitions = self.topic.found()?.format_partitions(|partition| {
+            partition.leader.is_some() && partition.is_under_min_isr(needed)
+        })?;
         let problem = format!("fewer in-sync replicas than {MIN_IN_SYNC} ({needed})");
         Some(self.broker_outage(LossCause::BelowMinInSync, &partitions, &problem))
     }

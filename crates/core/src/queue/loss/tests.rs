@@ -67,7 +67,7 @@ fn partition(leader: Option<i32>) -> Partition {
         id: 0,
         leader,
         replicas: vec![1, 2],
-        isr: vec![1],
+        isr: Vec::from_iter(leader),
     }
 }
 
