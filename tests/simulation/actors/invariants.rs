@@ -399,9 +399,12 @@ impl Oracle<'_> {
         let of_same_queue = earlier
             .iter()
             .filter(|other| other.dead_letter_topic() == send.dead_letter_topic());
-        for other in
-            of_same_queue.filter(|other| !other.is_uncertain() && other.replay() != send.replay())
-        {
+        // An uncertain record can arrive after those of a later run.
+        let is_earlier_run = |other: &WrittenRecord<'_>| {
+            other.replay() != send.replay()
+                && !(send.is_uncertain() && self.run_created_at(other) > self.run_created_at(send))
+        };
+        for other in of_same_queue.filter(|other| !other.is_uncertain() && is_earlier_run(other)) {
             assert!(
                 self.has_result(other.position, send.origin.at)
                     || self.was_compacted(other)
