@@ -426,6 +426,9 @@ pub struct Unconfirmed {
     /// seen.
     #[serde(default, skip_serializing_if = "PartitionSets::is_empty")]
     pub processed: PartitionSets,
+    /// The dead letters in `resolved` whose messages returned.
+    #[serde(default, skip_serializing_if = "PartitionSets::is_empty")]
+    pub returned: PartitionSets,
     pub at: i64,
 }
 

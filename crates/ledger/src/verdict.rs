@@ -61,6 +61,7 @@ impl StartedReplay {
             return Verdict::Unknown;
         }
         match (late, &self.end) {
+            (Some(entry), _) if has(&entry.returned) => Verdict::Returned,
             (Some(entry), _) if has(&entry.processed) => Verdict::Processed { at: entry.at },
             (Some(entry), _) if has(&entry.resolved) => Verdict::Unknown,
             _ if has(&self.unsettled()) => Verdict::Unsettled,

@@ -89,6 +89,21 @@ fn taken_back_message_keeps_its_attempts() {
 }
 
 #[test]
+fn return_after_the_end_is_told_from_a_settlement() {
+    let mut history = sending(tracked());
+    history.add(LedgerEntry::Unconfirmed(Unconfirmed {
+        uid: "u".into(),
+        resolved: sets(0, "1-2"),
+        returned: sets(0, "1"),
+        ..Unconfirmed::default()
+    }));
+    assert_eq!(
+        [1, 2].map(|offset| history.started("u").complete().unwrap().verdict(0, offset)),
+        [Verdict::Returned, Verdict::Unknown]
+    );
+}
+
+#[test]
 fn only_a_recorded_settlement_without_a_blind_spot_is_processed() {
     use Verdict::*;
     let verdicts = |history: &History| {

@@ -462,7 +462,9 @@ impl PostRunWatch {
     /// Appends the entry outside any transaction, because taking the transactional ID would fence a
     /// running replay. After an error, the next poll tries again.
     async fn record_unconfirmed(&mut self) -> Result<(), PostRunError> {
-        self.unconfirmed.resolved = self.resolved();
+        let resolved = self.resolved();
+        self.unconfirmed.returned = resolved.intersection(self.account.returned_offsets());
+        self.unconfirmed.resolved = resolved;
         let is_certain = self.has_read_returns && self.checkpoint.outstanding.is_certain();
         if is_certain
             && self

@@ -24,6 +24,8 @@ pub struct UnconfirmedMessages {
     pub resolved: PartitionSets,
     /// The messages in `resolved` that were certainly processed.
     pub processed: PartitionSets,
+    /// The messages in `resolved` that returned.
+    pub returned: PartitionSets,
 }
 
 impl UnconfirmedMessages {
@@ -36,6 +38,7 @@ impl UnconfirmedMessages {
             taken_back,
             resolved,
             processed,
+            returned,
             ..
         } = entry;
         Self {
@@ -46,6 +49,7 @@ impl UnconfirmedMessages {
             taken_back,
             resolved,
             processed,
+            returned,
         }
     }
 
@@ -91,6 +95,7 @@ impl UnconfirmedMessages {
         self.taken_back.add(&other.taken_back);
         self.resolved.add(&other.resolved);
         self.processed.add(&other.processed);
+        self.returned.add(&other.returned);
     }
 
     pub fn remove(&mut self, messages: &PartitionSets) {
@@ -120,6 +125,7 @@ impl UnconfirmedMessages {
             taken_back,
             resolved,
             processed,
+            returned,
         } = self.clone();
         Unconfirmed {
             uid: uid.into(),
@@ -130,6 +136,7 @@ impl UnconfirmedMessages {
             taken_back,
             resolved,
             processed,
+            returned,
             at: now(),
         }
     }
