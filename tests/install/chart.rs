@@ -74,7 +74,7 @@ async fn chart_lints_and_applies_without_drift() {
             .unwrap_or_else(|error| panic!("{values:?}: {error}"));
         // Argo CD would report any default that the API server adds to a policy as permanent drift.
         let expected = policy_specs(parse_with_kubectl(cluster, &rendered).await);
-        assert_eq!(expected.len(), 22, "{values:?}");
+        assert_eq!(expected.len(), 26, "{values:?}");
         assert_eq!(policy_specs(json_objects(&applied)), expected, "{values:?}");
     }
 }
