@@ -40,8 +40,9 @@ const PAGE_TOOLS: &str = "redrive|make|cargo|docker|git|curl|flux|argocd|kustomi
 
 /// The placeholders in message templates, and the values from the documentation's examples that
 /// replace them.
-const PLACEHOLDERS: [(&str, &str); 12] = [
+const PLACEHOLDERS: [(&str, &str); 13] = [
     ("{arguments}", "show orders"),
+    ("{{{change}}}", "{{suspend: false}}"),
     ("{FIELD_MANAGER_FLAG}", FIELD_MANAGER_FLAG),
     ("{ORPHAN}", ORPHAN),
     ("{DLQ_ENABLED}", DLQ_ENABLED),
