@@ -283,8 +283,8 @@ impl World<AutoReplays> {
             let backoff = |attempts: usize| {
                 (policy.delay.as_millis() << attempts).min(policy.max_delay.as_millis())
             };
-            let credit =
-                self.time_behind_parked(value, send) - (0..attempts).map(backoff).sum::<i64>();
+            let credit = self.time_behind_parked(value, first, send)
+                - (0..attempts).map(backoff).sum::<i64>();
             let delay = (backoff(attempts) - credit.max(0)).max(backoff(0));
             assert!(
                 self.outages.has_clock_jumped || waited >= delay,
@@ -295,7 +295,12 @@ impl World<AutoReplays> {
 
     /// The time from the message's first failure until the last earlier one with its key was
     /// parked, which counts toward its backoff.
-    fn time_behind_parked(&self, value: &Value, send: &WrittenRecord<'_>) -> i64 {
+    fn time_behind_parked(
+        &self,
+        value: &Value,
+        first: Option<RecordPosition>,
+        send: &WrittenRecord<'_>,
+    ) -> i64 {
         let failures = &self.kafka.group.dead_letters;
         let first_failure = |value: &Value| {
             failures
@@ -303,7 +308,13 @@ impl World<AutoReplays> {
                 .find(|failure| failure.value == *value)
                 .expect("a failure")
         };
-        let own = first_failure(value);
+        let own = match first {
+            Some(at) => failures
+                .iter()
+                .find(|failure| failure.source == at)
+                .expect("a failure"),
+            None => first_failure(value),
+        };
         let parked = self.parked();
         let ahead = failures.iter().filter(|failure| {
             let source = first_failure(&failure.value).source;
