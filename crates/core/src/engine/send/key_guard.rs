@@ -2,8 +2,8 @@
 //!
 //! Say that a crash has left an order uncertain. The run goes on without it, and so must leave out
 //! that order's cancellation too. A run also leaves out a message if its key has got a newer
-//! record since the preview, and an automatic one if an earlier message with its key has returned.
-//! The message stays open, and the next preview reports it.
+//! record since the preview, and an automatic one if an earlier message with its key has returned
+//! or was skipped. The message stays open, and the next preview reports it.
 //!
 //! Everything here is read again from Kafka, so a new owner makes the same checks.
 
@@ -33,7 +33,8 @@ pub struct KeyGuard {
     /// `None` until the first batch of a run that checks for newer records.
     stateful: Option<StatefulTargets>,
     superseded: Superseded,
-    returned: MessageKeys,
+    /// The messages that a later automatic run may send.
+    retried: MessageKeys,
     uncertain: MessageKeys,
 }
 
@@ -90,9 +91,10 @@ impl KeyGuard {
             .add(job, &account.uncertain, progress)
             .await?;
         if job.start.automatic {
-            self.returned
-                .add(job, account.returned_offsets(), progress)
-                .await?;
+            // A later run may send a skipped message after all, as when a size limit is raised.
+            for left_open in [account.returned_offsets(), &account.skipped] {
+                self.retried.add(job, left_open, progress).await?;
+            }
         }
         if !job.checks_newer_records {
             return Ok(());
@@ -129,13 +131,13 @@ impl KeyGuard {
         stateful.is_some_and(|stateful| !stateful.by_topic.is_empty())
     }
 
-    /// Whether every message of the batch has to wait for one that has returned.
+    /// Whether every message of the batch has to wait for one that has returned or was skipped.
     pub fn postpones_all(&self, batch: &ReplayBatch) -> bool {
         !batch.records.is_empty()
             && batch
                 .records
                 .iter()
-                .all(|record| self.returned.has_key_of(record))
+                .all(|record| self.retried.has_key_of(record))
     }
 
     pub fn apply(&self, batch: &mut ReplayBatch) {
@@ -153,9 +155,9 @@ impl KeyGuard {
             if self.uncertain.has_key_of(record) {
                 return Some(UnsendableReason::KeyUncertain);
             }
-            self.returned
+            self.retried
                 .has_key_of(record)
-                .then_some(UnsendableReason::KeyReturned)
+                .then_some(UnsendableReason::KeyLeftOpen)
         });
     }
 }

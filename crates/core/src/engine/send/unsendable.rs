@@ -49,8 +49,8 @@ pub enum UnsendableReason {
     EditFailed(String),
     #[error("its key has a newer record")]
     Superseded,
-    #[error("an earlier message with its key has returned")]
-    KeyReturned,
+    #[error("an earlier message with its key has returned or was skipped")]
+    KeyLeftOpen,
     #[error("an earlier message with its key may or may not have been delivered")]
     KeyUncertain,
     #[error(transparent)]
